@@ -34,7 +34,7 @@ STATEMENT = {
     "core": "activity advisory_locks bounded frontends pattern query tables values version",
     "core._ext": "rows text values",
     "core._ext.rows": "plan_runs result_fields row_collectors row_expressions row_operators row_reader session_fields "
-                      "statement_runs writes",
+                      "statement_figures statement_runs writes",
     "core._ext.text": "deep_calls sql_text",
     "core._ext.values": "document field_path key_tuple key_values objects record scalars",
     "core.catalog": "catalog codec maps newer objects sequences storage",

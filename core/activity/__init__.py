@@ -6,5 +6,6 @@
                    '--> a Report of this node, joined with those of the others     reports.py, messages.py
                             '--> pg_stat_activity, pg_locks, pg_stat_statements, signals     views.py
 
-Compiled fast paths know nothing of all this: their statements are neither shown nor counted.
+A fast statement makes no Statement: when it has ended, compiled code adds to its figures
+(core/_ext/rows/statement_figures.pyx).
 """

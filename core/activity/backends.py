@@ -6,10 +6,12 @@ import os
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING, ParamSpec, TypeVar
 from weakref import WeakValueDictionary, ref
 
-from phantomdb.core.activity.history import History, Statement, Watched
+from phantomdb.core._ext.rows.statement_figures import BackendFields
+from phantomdb.core.activity.history import TEXT_MAX, History, Statement, Watched
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import SessionTerminated, StatementCancelled
@@ -23,6 +25,7 @@ T = TypeVar("T")
 # A random start keeps the numbers of a cluster's nodes apart, and those of a process and its successor.
 _numbers = itertools.count(int.from_bytes(os.urandom(4), "big"))
 _LARGEST = (1 << 31) - 1
+UNNAMED = "(a change of keys)"
 
 
 class Backends:
@@ -46,7 +49,7 @@ class Backends:
             return list(self._by_number.values())
 
 
-class Backend:
+class Backend(BackendFields):
     """Belongs to the thread of its session, except for signal(). Other threads only read its fields."""
 
     # A server sets these. Any thread may call `end`, which ends the connection and with it the transaction, and `wake`,
@@ -60,11 +63,11 @@ class Backend:
 
     is_user = False                                          # it has the claims of an application's user
     is_terminated = False                                    # and the session has not been told yet
-    statement: Statement | None = None                       # that runs
-    last: Statement | None = None
+    last: Statement | None = None                            # of the general path
     transaction_started_s = 0.0
 
     def __init__(self, session: Watched, backends: Backends) -> None:
+        BackendFields.__init__(self, backends.history)
         self.number, self.started_s = next(_numbers) % _LARGEST + 1, time.time()
         self._sessions = [ref(session)]
         self.all = backends
@@ -122,11 +125,41 @@ class Backend:
         if session.within is statement.cancellation:
             session.within = statement.request
         statement.duration_s, statement.report = time.perf_counter() - statement.clock_s, None
-        self.last, self.statement = statement, None
+        self.last, self.statement, self.fast_text = statement, None, None
+        self.count += 1
         if self.is_terminated:
             self.is_terminated = not statement.error         # else the next statement tells the client
             self._let_go()
-        self.all.history.note(statement, session, self)
+        self.history.note(statement, session, self)
+
+    def repeat(self, session: Watched, count: int, function: Callable[[], T]) -> T:
+        """run() for the further attempts at a call whose commit has met a conflict after its statements had ended.
+        `count`: that field before the first attempt."""
+        def marked() -> T:
+            assert self.statement is not None
+            self.statement.is_repeated = self.count != count
+            return function()
+
+        if self.count != count and self.fast_text is not None:
+            return self.run(session, self.fast_language, self.fast_text, marked)
+        if self.count != count and self.last is not None:
+            return self.run(session, self.last.language, self.last.text, marked)
+        return self.run(session, "", UNNAMED, marked)
+
+    def note_in_full(self, session: Watched, language: str, text: str, duration_s: float, rows: int) -> None:
+        """Counts a fast statement that is to be logged or traced."""
+        statement = Statement(language, text, Cancellation(), None)
+        statement.started_s, statement.duration_s, statement.rows = time.time() - duration_s, duration_s, rows
+        self.last, self.fast_text = statement, None
+        self.count += 1
+        with suppress(Exception):                            # a server would take it for a statement without effect
+            self.history.note(statement, session, self)
+
+    def note_inner_definition(self, text: str) -> None:
+        """For one that a routine runs; the log must tell whether it has changed rights."""
+        if (statement := self.statement) is not None:
+            statement.inner_definitions = statement.inner_definitions or set()
+            statement.inner_definitions.add(text[:TEXT_MAX])
 
     def note_rows(self, count: int) -> None:
         """For a statement whose outcome is not a Result."""

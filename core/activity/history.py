@@ -5,8 +5,9 @@ import sys
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
+
+from phantomdb.core._ext.rows.statement_figures import Figures, HistoryFields
 
 if TYPE_CHECKING:
     from phantomdb.core.activity.messages import Report
@@ -17,11 +18,13 @@ if TYPE_CHECKING:
 TEXT_MAX = 4096                          # characters that are kept of a statement
 ENTRIES_MAX = 5000                       # of pg_stat_statements; then the tenth that took the least time goes
 RECENT_MAX = 100                         # texts that are counted as they came, so that few need to be normalized
+FAST_MAX = 5000                          # the same of fast statements, which normalizing would slow down far more
 SLOW_S = 1.0
 # After these errors any word of the text may be a value, so none is kept.
 UNREADABLE, UNREAD = frozenset({"syntax_error", "GRAPHQL_PARSE_FAILED"}), "(a text that could not be read)"
 LOGGER = "phantomdb.statements"
-Key = tuple[str, "AnyRole", bool, str, str, str]         # user, role, is_user, database, language, text
+Source = tuple[str, "AnyRole", bool, str, str]           # user, role, is_user, database, language
+Key = tuple[Source, str]                                 # and the text
 
 
 class Watched(Protocol):
@@ -55,6 +58,8 @@ class Statement:
     """`request`: the cancellation that the session had before. `error`: its code."""
 
     duration_s, rows, error, changes_definitions = 0.0, 0, "", False
+    is_repeated = False                                      # it stands for the attempts after a conflict
+    inner_definitions: set[str] | None = None                # the texts of those that its routines have run
     report: Report | None = None                             # what it has seen of other sessions
 
     def __init__(self, language: str, text: str, cancellation: Cancellation, request: Cancellation | None) -> None:
@@ -62,37 +67,19 @@ class Statement:
         self.started_s, self.clock_s = time.time(), time.perf_counter()
 
 
-class Figures:
-    """Of the runs of one statement. The times are those of the runs that succeeded."""
-
-    __slots__ = ("calls", "errors", "max_s", "min_s", "rows", "squares", "total_s")
-
-    def __init__(self) -> None:
-        self.calls = self.errors = self.rows = 0
-        self.total_s = self.squares = self.max_s = 0.0
-        self.min_s = float("inf")
-
-    def add(self, other: Figures) -> None:
-        self.calls, self.errors = self.calls + other.calls, self.errors + other.errors
-        self.rows += other.rows
-        self.total_s, self.squares = self.total_s + other.total_s, self.squares + other.squares
-        self.min_s, self.max_s = min(self.min_s, other.min_s), max(self.max_s, other.max_s)
-
-
-class History:
+class History(HistoryFields):
     """Any thread may call any method. `slow_s`: a statement that takes so long is logged."""
 
     def __init__(self) -> None:
         self.slow_s = SLOW_S
-        self.trace: Callable[[Statement, Watched, Origin], None] | None = None
         self._mutex = threading.RLock()                      # a finalizer may close a session, which runs a statement
         self._failures: Counter[tuple[str, str]] = Counter()
         self._recent: dict[Key, Figures] = {}
+        self._fast_count = 0
         self._normalized: dict[Key, Figures] = {}
 
     def note(self, statement: Statement, session: Watched, backend: Origin) -> None:
-        user = "" if backend.is_user else session.user       # an application has too many to tell apart
-        key = user, session.role, backend.is_user, session.name, statement.language, (
+        key = self.source(session, backend, statement.language), (
             UNREAD if statement.error in UNREADABLE else statement.text)
         duration_s = statement.duration_s
         with self._mutex:
@@ -103,20 +90,29 @@ class History:
             if statement.error:
                 figures.errors += 1
                 self._failures[statement.language, statement.error] += 1
-            else:
-                figures.calls += 1
-                figures.rows += max(statement.rows, 0)
+            elif statement.is_repeated:                      # its first attempt was counted as the call
                 figures.total_s += duration_s
                 figures.squares += duration_s * duration_s
-                figures.min_s, figures.max_s = min(figures.min_s, duration_s), max(figures.max_s, duration_s)
+                figures.max_s = max(figures.max_s, duration_s)
+            else:
+                figures.note(duration_s, statement.rows)
         if self.trace is not None:
             self.trace(statement, session, backend)
         # Nobody listens to a module that nobody has imported.
         if (statement.error or statement.changes_definitions or duration_s >= self.slow_s) and "logging" in sys.modules:
             _log(statement, session, backend)
 
+    def make_room(self) -> None:
+        """Called before a text is added to `_fast`."""
+        with self._mutex:
+            self._fast_count += 1
+            if self._fast_count > FAST_MAX:
+                self._collect_fast()
+                self._normalize()
+
     def entries(self) -> dict[Key, Figures]:
         with self._mutex:
+            self._collect_fast()
             self._normalize()
             return dict(self._normalized)
 
@@ -127,16 +123,24 @@ class History:
 
     def reset(self) -> None:
         with self._mutex:
+            self._collect_fast()
             self._recent, self._normalized = {}, {}
+
+    def _collect_fast(self) -> None:
+        self._fast_count = 0
+        for source, by_text in list(self._fast.items()):
+            for text in list(by_text):
+                figures = by_text.pop(text)
+                self._recent.setdefault((source, text[:TEXT_MAX]), Figures()).add(figures)
 
     def _normalize(self) -> None:
         from phantomdb.core.activity.texts import normalized
         recent, self._recent, known = self._recent, {}, self._normalized
-        for (user, role, is_user, database, language, text), figures in recent.items():
-            known.setdefault((user, role, is_user, database, language, normalized(language, text)), Figures()).add(
-                figures)
+        for (source, text), figures in recent.items():
+            known.setdefault((source, normalized(source[-1], text)), Figures()).add(figures)
         if len(known) > ENTRIES_MAX:
-            for key in sorted(known, key=lambda key: known[key].total_s)[:ENTRIES_MAX // 10]:
+            dropped = max(len(known) - ENTRIES_MAX, ENTRIES_MAX // 10)
+            for key in sorted(known, key=lambda key: known[key].total_s)[:dropped]:
                 del known[key]
 
 
@@ -157,7 +161,8 @@ def _log(statement: Statement, session: Watched, backend: Origin) -> None:
     if statement.error:
         event = "statement failed"
     elif statement.changes_definitions:
-        event = "rights changed" if texts.changes_rights(text) else "definition changed"
+        parts = (text, *(texts.normalized("sql", inner) for inner in statement.inner_definitions or ()))
+        event = "rights changed" if any(map(texts.changes_rights, parts)) else "definition changed"
         facts["in_transaction"] = session.in_transaction
     else:
         event = "slow statement"

@@ -5,6 +5,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from phantomdb.core.activity.backends import Backend, Backends
+from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core.activity.messages import LockReport, Login, Report, SessionReport, StatementReport
 from phantomdb.core.activity.texts import printable
 from phantomdb.core.advisory_locks import AdvisoryLocks
@@ -24,7 +25,7 @@ def report(engine: QueryEngine, *, of_statements: bool) -> Report:
         return Report(statements=[
             StatementReport(Login(user or str(role), str(role), is_user), database, language, text, one.calls,
                             one.errors, one.rows, one.total_s, one.squares, one.min_s, one.max_s)
-            for (user, role, is_user, database, language, text), one in backends.history.entries().items()])
+            for ((user, role, is_user, database, language), text), one in backends.history.entries().items()])
     return Report(list(filter(None, map(_session, backends.all()))), _locks(engine))
 
 
@@ -54,7 +55,10 @@ def _session(backend: Backend) -> SessionReport | None:
         backend.number, Login(session.login[0], str(session.login[1]), backend.is_user), session.name,
         session.settings.get("application_name", ""), backend.protocol, backend.address, state, backend.started_s,
         backend.transaction_started_s if is_inside else running.started_s if running else 0)
-    if statement := running or last:
+    if not running and (text := backend.fast_text) is not None:
+        found.statement_started_s = found.changed_s = max(backend.fast_ended_s, found.transaction_started_s)
+        found.language, found.text = backend.fast_language, printable(text[:TEXT_MAX])
+    elif statement := running or last:
         found.statement_started_s, found.changed_s = statement.started_s, statement.started_s + statement.duration_s
         found.language, found.text = statement.language, printable(statement.text)
     return found

@@ -13,13 +13,14 @@ _NUMBER = r"(?<![\w$])\.?\d(?:[eE][+-]|[\w.])*"
 _TOKENS = {
     "sql": re.compile(rf"""
         (?P<name>"[^"]*") | (?P<blank>(?:\s|--[^\n]*|/\*.*?(?:\*/|\Z))+)
-        | (?<!\w)[eE]'(?:[^'\\]|\\.?|'')*(?:'|\Z) | '(?:[^']|'')*(?:'|\Z)
+        | (?<!\w)[eE]'(?:[^'\\]|\\.?|'')*(?:'|\Z) | (?:(?<!\w)(?:[bBnNxX]|[uU]&))?'(?:[^']|'')*(?:'|\Z)
         | (?<![\w$])\$(?P<tag>(?:[^\W\d]\w*)?)\$.*?(?:\$(?P=tag)\$|\Z) | (?<![\w$])\$\d+ | \? | {_NUMBER}""",
                       re.VERBOSE | re.DOTALL),
     "graphql": re.compile(rf'''
         (?P<blank>(?:\s|\#[^\n]*)+) | "{{3}}(?:\\"{{3}}|.)*?(?:"{{3}}|\Z) | "(?:[^"\\]|\\.?)*(?:"|\Z) | {_NUMBER}''',
                           re.VERBOSE | re.DOTALL)}
 _VALUE = "\0"
+_SIGN = re.compile(r"([=<>(\[,] ?)-(?=\0)")
 _LIST = re.compile(r"(\bIN ?\(\0)(?: ?, ?\0)+", re.IGNORECASE)
 _ROWS = re.compile(r"(\(\0(?: ?, ?\0)*\))(?: ?, ?\1)+")
 _RIGHTS = re.compile(r"GRANT|REVOKE|(CREATE|ALTER|DROP) (ROLE|USER|GROUP|POLICY|OWNED|DEFAULT PRIVILEGES)\b"
@@ -33,6 +34,7 @@ def normalized(language: str, text: str) -> str:
         return text
     text = tokens.sub(lambda token: " " if token.lastgroup == "blank" else token[0] if token.lastgroup == "name"
                       else _VALUE, text)
+    text = _SIGN.sub(r"\1", text)
     numbers = itertools.count(1)
     return re.sub(_VALUE, lambda _: f"${next(numbers)}", _ROWS.sub(r"\1", _LIST.sub(r"\1", text))).strip(" ;")
 

@@ -5,6 +5,7 @@ import math
 import time
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 from phantomdb.core import stopping
@@ -12,6 +13,7 @@ from phantomdb.core.access.rights import memberships
 from phantomdb.core.activity import reports, texts
 from phantomdb.core.activity.messages import Login, Report
 from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.catalog.system.ownership import role_oids
 from phantomdb.core.query.errors import InsufficientPrivilege, InvalidParameterValue
 from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import BUILT_IN, Role
@@ -62,6 +64,14 @@ class Viewer:
         database = self._catalog.database(name)
         return None if database is None else oid(database.id)
 
+    @cached_property
+    def _role_oids(self) -> dict[str, int]:
+        return role_oids(self._catalog)
+
+    def _role(self, login: Login) -> int | None:
+        """A key has no row in pg_roles, so its role stands for it."""
+        return self._role_oids.get(login.role)
+
     # ---------------------------------------------------------------- tables
 
     def activity(self) -> Iterator[Row]:
@@ -72,7 +82,7 @@ class Viewer:
                 continue
             row: Row = {"datid": self._database(one.database), "datname": one.database, "pid": one.pid,
                         "usename": one.login.user, "application_name": one.application, "query": HIDDEN,
-                        "node": one.node or None}
+                        "usesysid": self._role(one.login), "node": one.node or None}
             if self._owns(one.login):
                 wait = ("Lock", waits[one.pid]) if one.pid in waits else (None, None) if one.state == "active" else (
                     "Client", "ClientRead")
@@ -103,7 +113,8 @@ class Viewer:
             mean_s, is_own = one.total_s / (one.calls or 1), self._owns(one.login)
             yield {"dbid": self._database(one.database), "usename": one.login.user, "node": one.node or None,
                    "queryid": texts.query_id(one.text) if is_own else None, "query": one.text if is_own else HIDDEN,
-                   "language": one.language, "calls": one.calls, "errors": one.errors, "rows": one.rows,
+                   "userid": self._role(one.login), "language": one.language,
+                   "calls": one.calls, "errors": one.errors, "rows": one.rows,
                    "total_exec_time": one.total_s * 1000, "min_exec_time": one.min_s * 1000 if one.calls else 0.0,
                    "max_exec_time": one.max_s * 1000, "mean_exec_time": mean_s * 1000,
                    "stddev_exec_time": math.sqrt(max(one.squares / (one.calls or 1) - mean_s ** 2, 0)) * 1000}

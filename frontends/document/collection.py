@@ -164,7 +164,8 @@ class Collection:
             if (several := fast.find_by_index(session, wanted, 1)) is not STALE:
                 return several[0] if several else None
         with self.find(wanted, *arguments, **named).limit(-1) as cursor:
-            return next(cursor, None)
+            core = self._runner.session(named.get("session"))
+            return core.backend.run(core, "documents", f"{self.name}.find", next, cursor, None)
 
     @_statement
     def count_documents(self, filter: FilterArgument, session: Transaction | None = None, comment: Any = None, *,

@@ -16,9 +16,12 @@ import msgspec
 from graphql import GraphQLError
 
 from phantomdb.core._ext.rows.row_reader import STALE
+from phantomdb.core._ext.rows.statement_runs import RunCounter
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape
+from phantomdb.core.activity.history import TEXT_MAX
+from phantomdb.core.activity.texts import normalized
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.query.live import BoundQuery, LiveQuery
 from phantomdb.core.query.planning.facts import CONTEXT, facts
@@ -265,8 +268,13 @@ class GraphqlSession:
         """Runs the fields and passes their values, or errors, to `use` before the transaction ends; returns its result.
         _MutationFailed, StalePlan."""
         session, fields = self.session, request.compiled.fields
-        if not operation.is_mutation and (fetched := self._fetch_alone(cached, request)) is not None:
-            return use(fetched)
+        if not operation.is_mutation:
+            counter = self._counter_of(operation)
+            began_s = 0.0 if counter is None else counter.start_clock()
+            if (fetched := self._fetch_alone(cached, request)) is not None:
+                if counter is not None:
+                    counter.note(session, began_s, 0)
+                return use(fetched)
         if self._text is not None and self._statement is None:               # only now: the fast path is not shown
             self._statement = session.backend.begin(session, "graphql", self._text)
             session.backend.require_alive()
@@ -291,6 +299,12 @@ class GraphqlSession:
         if session.all_rows is None and any(isinstance(field, CompiledResolver) for field in fields):
             return self._in_time(lambda: self._in_transaction(lambda: session.run(work, writes=operation.is_mutation)))
         return self._in_time(lambda: session.run(work, writes=operation.is_mutation))
+
+    def _counter_of(self, operation: Operation) -> RunCounter | None:
+        """The texts that share an operation differ in their constants, which no other session may see."""
+        if operation.counter is None and self._text is not None:
+            operation.counter = RunCounter("graphql", normalized("graphql", self._text[:TEXT_MAX]), is_sampled=True)
+        return operation.counter
 
     def _fetch_alone(self, cached: CachedSchema, request: Request) -> list[Any] | None:
         """The value of a query with a single field that the row executor runs without a Transaction; None: run it in

@@ -41,6 +41,7 @@ from graphql import (
     visit,
 )
 
+from phantomdb.core._ext.rows.statement_runs import RunCounter
 from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import PhantomError
@@ -103,6 +104,7 @@ class Operation:
             raise RequestError([GraphQLError("Introspection is switched off here.")], INTROSPECTION_DISABLED)
         self._by_value, self._written = uses(schema, nodes)
         self._forms: Bounded[Any, CompiledOperation] = Bounded(CACHED_FORMS)
+        self.counter: RunCounter | None = None               # of its runs on the fast path
 
     @property
     def is_explained(self) -> bool:

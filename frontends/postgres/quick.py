@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.statement_runs import RunCounter
 from phantomdb.core.query.result import Result
 from phantomdb.frontends.postgres._ext.quick_queries import Known, QuickQueries
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Portal, Prepared
@@ -83,8 +84,18 @@ class Quick(QuickQueries):
     def _control(self, statement: Statement, tag: str) -> Shortcut | None:
         """That of BEGIN, COMMIT or ROLLBACK without options. The host counts the transactions of the loop."""
         shortcut = self._sql.control_shortcut(statement, tag)
-        return shortcut and shortcut._replace(
-            run_at_once={"BEGIN": self._begin, "COMMIT": self._commit, "ROLLBACK": self._rollback}[tag])
+        if shortcut is None:
+            return None
+        run = {"BEGIN": self._begin, "COMMIT": self._commit, "ROLLBACK": self._rollback}[tag]
+        counter = RunCounter("sql", statement.text, is_sampled=False)
+
+        def counted(session: Session, values: Sequence[Any]) -> Result | None:
+            began_s = counter.start_clock()
+            if (result := run(session, values)) is not None:
+                counter.note(session, began_s, 0)
+            return result
+
+        return shortcut._replace(run_at_once=counted)
 
     def _begin(self, session: Session, _values: Sequence[Any]) -> Result | None:
         if session.in_transaction:

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.query import context, plan
@@ -186,6 +187,8 @@ class BaseSqlSession(ABC):
                 raise
             self._plans.bound.put(key, None)                 # a later f(?) means that of the SELECT list
             return self._bind(statement, parameters, mismatches)
+        if entry.fast is not None:
+            entry.fast.text = statement.text[:TEXT_MAX]
         self._plans.bound.put(key, entry)
         return entry
 

@@ -177,9 +177,11 @@ class SqlSession(KnownTexts, BaseSqlSession):
         self._fast, self._scope = self._plans.fast(self.session), self.session.scope
         key = fast_key(text, rows[0])
         fast = None if key is None else self._fast.get(text) or self._fast.get(key)
-        if isinstance(fast, FastChange) and (
-                changed := fast.run_many(self.session, rows)) is not None:                 # type: ignore[arg-type]
-            return changed
+        if isinstance(fast, FastChange):
+            began_s = fast.start_clock()
+            if (changed := fast.run_many(self.session, rows)) is not None:                 # type: ignore[arg-type]
+                fast.note(self.session, began_s, changed)
+                return changed
 
         def counted() -> int:
             count = self._execute_many(statements[0], rows, key)
@@ -243,6 +245,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
             kind = statement.kind
             if statement.word in DEFINITIONS or statement.is_select_into:
                 from phantomdb.frontends.sql import definitions
+                if self.session.depth:
+                    self.session.backend.note_inner_definition(statement.text)
                 self._plans.templates.clear()                # a new partial index may fix other constants
                 return definitions.run(self, statement, parameters)
             if kind in CHANGES and "CurrentOfExpr" in statement.node[kind].get("whereClause", ()):
@@ -256,7 +260,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
                 return self.bound(statement, parameters, work)
             if key is not None and statement.word in control.TAGS and statement.text.strip().upper() == statement.word:
-                self._fast.put(key[0], control.Control(statement.word))
+                self._fast.put(key[0], control.Control(statement.word, statement.text))
             from phantomdb.frontends.sql import utility
             return utility.run(self, statement, parameters)
         except QueryError as error:

@@ -215,7 +215,7 @@ class Statements:
         def work() -> Result:
             if bound is not None and bound.fast is not None and session.only_executor is None and (
                     description.scope == session.scope):
-                result = bound.fast.run(session, [values[int(key)] for key in bound.keys])
+                result = bound.fast.counted(session, [values[int(key)] for key in bound.keys])
                 if result is not None:
                     return result
             return self._sql.run(statement, descriptions.typed(description, values))
@@ -316,7 +316,7 @@ class Statements:
     def control_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
         """That of BEGIN, COMMIT or ROLLBACK without options, which has run with this tag."""
         is_plain = _PLAIN_CONTROLS.get(statement.text.upper() if len(statement.text) < 10 else "") == tag
-        return self._shortcut(Control(tag), ()) if is_plain else None
+        return self._shortcut(Control(tag, statement.text), ()) if is_plain else None
 
     def _shortcut(self, fast: FastStatement | None, places: Sequence[int | str]) -> Shortcut | None:
         session = self.session
@@ -326,7 +326,7 @@ class Statements:
         if isinstance(fast, FastRead) and isinstance(read := fast.read, RangeQuery):
             at_once = few = copy.copy(fast)
             few.read = read.few
-        return Shortcut(fast.run, None if at_once is None else at_once.run, isinstance(fast, FastChange),
+        return Shortcut(fast.counted, None if at_once is None else at_once.counted, isinstance(fast, FastChange),
                         tuple(map(int, places)))
 
     @property

@@ -27,6 +27,7 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
     ("sql", "SELECT $$secret$$, 'cut off", "SELECT $1, $2"),
     ("sql", "INSERT INTO t VALUES (1, 'a'), (2, 'b')", "INSERT INTO t VALUES ($1, $2)"),
     ("sql", "SELECT a IN (1, 2, 3), '\ud800'", "SELECT a IN ($1), $2"),
+    ("sql", "SELECT x'ff', a -1 WHERE a = -1 AND b IN (-2, 3)", "SELECT $1, a -$2 WHERE a = $3 AND b IN ($4)"),
     ("graphql", '{ a1(b: "x\\"y", c: 3, d: """z"z""", e: $e) # why\n}', "{ a1(b: $1, c: $2, d: $3, e: $e) }")])
 def test_texts_lose_their_values(language: str, text: str, expected: str) -> None:
     assert normalized(language, text) == expected
@@ -72,6 +73,7 @@ def test_the_log_has_codes_and_no_values(db: phantomdb.Database, caplog: pytest.
         with pytest.raises(PhantomError):
             db.sql(text)
     db.sql("ALTER TABLE note ADD title text DEFAULT 'secret'; GRANT SELECT ON note TO PUBLIC")
+    db.sql("DO $$ BEGIN EXECUTE 'REVOKE SELECT ON note FROM PUBLIC'; END $$")
     db["people"].insert_one({"name": "secret"})
     figures.slow_s = 0
     db.sql("SELECT pg_sleep(0)")
@@ -81,7 +83,7 @@ def test_the_log_has_codes_and_no_values(db: phantomdb.Database, caplog: pytest.
                   ("statement failed", "graphql", "GRAPHQL_PARSE_FAILED"),
                   ("statement failed", "sql", "invalid_text_representation"),
                   ("statement failed", "sql", "syntax_error"),
-                  ("definition changed", "sql", "ok"), ("rights changed", "sql", "ok"),
+                  ("definition changed", "sql", "ok"), ("rights changed", "sql", "ok"), ("rights changed", "sql", "ok"),
                   ("definition changed", "documents", "ok"), ("slow statement", "sql", "ok")]
     assert "secret" not in str(facts)
     assert not db.sql("SELECT * FROM pg_stat_statements WHERE query LIKE '%' || 'secret' || '%'").fetchall()

@@ -33,6 +33,18 @@ def test_statements_are_spans_within_the_programs(tmp_path: Path) -> None:
     assert {span.parent.span_id for span in spans} == {order.context.span_id}
 
 
+def test_fast_statements_are_spans(tmp_path: Path) -> None:
+    provider, exporter = TracerProvider(), InMemorySpanExporter()
+    provider.add_span_processor(SimpleSpanProcessor(exporter))
+    with phantomdb.open(tmp_path) as db:
+        db.sql(SETUP)
+        db.trace(provider)
+        for _ in range(5):
+            db.sql("SELECT id FROM note WHERE id = ?", [1])
+    assert [span.attributes["db.query.text"] for span in exporter.get_finished_spans()] == [
+        "SELECT id FROM note WHERE id = $1"] * 5
+
+
 def test_a_server_continues_the_trace_of_a_request(monkeypatch: pytest.MonkeyPatch) -> None:
     exporter = InMemorySpanExporter()
     monkeypatch.setattr(ConsoleSpanExporter, "export", lambda _, spans: exporter.export(spans))

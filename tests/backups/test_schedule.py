@@ -4,6 +4,7 @@ from __future__ import annotations
 import json
 import re
 import socket
+from collections.abc import Callable
 from contextlib import ExitStack, closing, suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -25,6 +26,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.roles import role_named
 from phantomdb.core.storage.timestamps import timestamp_of
 from phantomdb.server import keys
+from phantomdb.server.backups import schedule
 
 TABLE = "CREATE TABLE t (id int PRIMARY KEY)"
 
@@ -48,8 +50,11 @@ def has(archive: Path, moment: datetime) -> bool:
     return any(span.last > timestamp_of(moment) for span in Contents(Folder(str(archive)).sizes()).spans())
 
 
-def errors(caplog: pytest.LogCaptureFixture) -> str:
-    return str([vars(record)["facts"].get("error") for record in caplog.records if record.msg == "backup"])
+@pytest.fixture
+def errors(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> Callable[[], str]:
+    """What the schedule has logged."""
+    monkeypatch.setattr(schedule.log, "handlers", [caplog.handler])
+    return lambda: str([vars(record)["facts"].get("error") for record in caplog.records if record.msg == "backup"])
 
 
 def test_a_dropped_table_comes_back_and_the_last_commits_are_saved_at_the_end(tmp_path: Path) -> None:
@@ -89,9 +94,9 @@ def test_a_failure_is_shown_and_nothing_is_lost_by_it(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("lost", ["*", "*-base-*", "*-part-*", "*-changes-*"])
-def test_files_that_disappear_lead_to_a_new_base(tmp_path: Path, lost: str, caplog: pytest.LogCaptureFixture) -> None:
+def test_files_that_disappear_lead_to_a_new_base(tmp_path: Path, lost: str, errors: Callable[[], str]) -> None:
     archive = tmp_path / "b"
-    with served(TABLE, backup_to=str(archive), backup_changes_s=0.01) as client:
+    with served(TABLE, backup_to=str(archive), backup_changes_s=0.05) as client:
         until(lambda: client.get("/backups").json()["bases"])
         moment = datetime.now(UTC)
         client.sql("INSERT INTO t VALUES (1)")
@@ -102,28 +107,28 @@ def test_files_that_disappear_lead_to_a_new_base(tmp_path: Path, lost: str, capl
         until(lambda: {*archive.glob("*-base-*[0-9]")} - before)
         assert metric(client, "failures_total") > 0
     assert rows(archive, tmp_path / "now") == (1,)
-    assert "have disappeared" in errors(caplog) and "stops before" not in errors(caplog)
+    assert "have disappeared" in errors() and "stops before" not in errors()
 
 
-def test_a_place_is_taken_back_from_another_database(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_place_is_taken_back_from_another_database(tmp_path: Path, errors: Callable[[], str]) -> None:
     archive = tmp_path / "b"
-    with served(TABLE, backup_to=str(archive), backup_changes_s=0.01) as client:
+    with served(TABLE, backup_to=str(archive), backup_changes_s=0.05) as client:
         client.sql("INSERT INTO t VALUES (1)")
         until(lambda: client.get("/backups").json()["bases"])
         with phantomdb.open(tmp_path / "other") as other, closing(Writer(other.store, Folder(str(archive)))) as writer:
             writer.add_base()
         until(lambda: len(client.get("/backups").json()["bases"]) > 2)
     assert rows(archive, tmp_path / "now") == (1,)
-    assert "another database" in errors(caplog)
+    assert "another database" in errors()
 
 
-def test_a_server_that_stops_without_its_last_upload_says_so(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_server_that_stops_without_its_last_upload_says_so(tmp_path: Path, errors: Callable[[], str]) -> None:
     (tmp_path / "disk").mkdir()
     with served(TABLE, backup_to=str(tmp_path / "disk" / "b"), backup_changes_s=3600.0) as client:
         until(lambda: client.get("/backups").json()["bases"])
         (tmp_path / "disk").rename(tmp_path / "gone")
         client.sql("INSERT INTO t VALUES (1)")
-    assert "stops before the backups have all commits" in errors(caplog)
+    assert "stops before the backups have all commits" in errors()
 
 
 def test_a_commit_that_is_too_large_leads_to_a_new_base(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,5 +1,6 @@
 # The fields of a session and of its transaction's rows that each statement reads.
 from ..storage.transaction cimport TransactionCore, TransactionKeySpace
+from .statement_figures cimport BackendFields
 
 cdef class RowsFields:
     cdef readonly object transaction
@@ -16,6 +17,7 @@ cdef class RowsFields:
 
 cdef class SessionFields:
     cdef public RowsFields all_rows
+    cdef public BackendFields backend
     cdef public object engine, scope, configuration, only_executor, statement_timeout_s, commits, lone_changes
     cdef public object _stored_version
     cdef public bint may_write, is_read_only, is_failed, is_enclosed

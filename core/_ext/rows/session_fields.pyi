@@ -5,6 +5,7 @@ from typing import Any
 
 from phantomdb.core._ext.rows.writes import LoneChanges
 from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core.activity.backends import Backend
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.query.context import Configuration
@@ -51,6 +52,7 @@ class SessionFields:
     """The base of SessionState."""
 
     engine: QueryEngine
+    backend: Backend
     all_rows: RowTransaction | None
     scope: tuple[tuple[str, ...], str, AnyRole, bool]
     configuration: Configuration | None

@@ -21,7 +21,19 @@ def set_classes(result: type[Result], refusals: tuple[type[BaseException], ...],
     """Sets the class of results, the errors after which a run gives up, the class of attempts, and the functions that
     make one the statement's context."""
 
-class StatementRun:
+class RunCounter:
+    """Counts the runs of one statement in pg_stat_statements. `is_sampled`: only some of its brief runs are timed."""
+
+    language: str
+    text: str
+    is_sampled: bool
+    def __init__(self, language: str, text: str, *, is_sampled: bool) -> None: ...
+    def start_clock(self) -> float:
+        """What note() takes as `began_s`."""
+    def note(self, session: SessionState, began_s: float, rows: int) -> None:
+        """Counts a run that has succeeded, unless it is a part of another statement."""
+
+class StatementRun(RunCounter):
     """The fields of a fast statement."""
 
     catalog: Catalog
@@ -34,6 +46,11 @@ class StatementRun:
     def is_for(self, catalog: Catalog) -> bool: ...
     def without_rows(self) -> Result:
         """A result that has only the tag."""
+    def counted(self, session: SessionState, parameters: Sequence[Any]) -> Result | None:
+        """run() for a client's statement, which pg_stat_statements counts."""
+    def counted_read(self, session: SessionState, read: Callable[..., object], core: TransactionCore | None,
+                     parameters: Sequence[Any], version: bytes | None) -> object:
+        """The same for a caller that needs no Result, and calls the `read` of a ReadRun itself."""
 
 class ReadRun(StatementRun):
     """Runs `read`."""

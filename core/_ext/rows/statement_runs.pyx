@@ -1,5 +1,6 @@
 """The work that each run of a fast statement repeats (core/query/fast/statements.py), without Python's interpreter.
 
+    RunCounter                   counts its runs for pg_stat_statements
     KnownTexts                   from a text to its fast statement
     ReadRun, QueryRun, ChangeRun test the session and its transaction, read or change, make the Result
     ValuesChange, KeyChange,     the `apply` of a change: from parameters to the source rows of the row writer
@@ -23,12 +24,17 @@ from .row_operators import TooManyRows as _TooManyRows
 from .row_reader cimport RowReader, is_current
 from .row_reader import STALE as _STALE
 from .session_fields cimport AttemptFields, RowsFields, SessionFields, is_holding, settles
+from .statement_figures cimport monotonic_s
 from .writes import LoneChanges
 
 cdef object _computed_rows = computed_rows, _stale = _STALE
 cdef type _result = None
 cdef object _attempt = None, _enter = None, _leave = None
 cdef tuple _refusals = ()
+
+# Two readings of the clock would be a noticeable part of a brief read, so the next ones are taken to last as long.
+cdef double BRIEF_S = 10e-6
+cdef int UNTIMED_RUNS = 15
 
 
 def set_classes(type result not None, tuple refusals not None, attempt, enter, leave):
@@ -38,7 +44,43 @@ def set_classes(type result not None, tuple refusals not None, attempt, enter, l
     _result, _refusals, _attempt, _enter, _leave = result, refusals, attempt, enter, leave
 
 
-cdef class StatementRun:
+cdef class RunCounter:
+    """Counts the runs of one statement in pg_stat_statements."""
+
+    cdef public str language, text
+    cdef public bint is_sampled
+    cdef double duration_s           # of the last run that was timed
+    cdef int untimed                 # runs until the next
+
+    def __init__(self, str language not None, str text not None, *, bint is_sampled):
+        self.language, self.text, self.is_sampled = language, text, is_sampled
+
+    # Not cpdef, which would look for an override in each run of a subclass written in Python.
+    def start_clock(self):
+        return self.clock_s()
+
+    def note(self, SessionFields session not None, double began_s, long long rows):
+        self.add_run(session, began_s, rows)
+
+    @cython.final
+    cdef inline double clock_s(self) noexcept:
+        """0: this run is not timed."""
+        if self.untimed:
+            self.untimed -= 1
+            return 0
+        return monotonic_s()
+
+    @cython.final
+    cdef inline int add_run(self, SessionFields session, double began_s, long long rows) except -1:
+        if session.backend.statement is not None:
+            return 0
+        if began_s:
+            self.duration_s = monotonic_s() - began_s
+            self.untimed = UNTIMED_RUNS if self.is_sampled and self.duration_s < BRIEF_S else 0
+        return session.backend.note_fast(session, session.scope, self.language, self.text, self.duration_s, rows)
+
+
+cdef class StatementRun(RunCounter):
     """The fields of a fast statement."""
 
     cdef public object catalog, tag, fits
@@ -47,6 +89,24 @@ cdef class StatementRun:
     cdef public tuple fences
     cdef public bytes version_row
     cdef list described
+
+    def counted(self, SessionFields session not None, parameters):
+        return self.run_counted(session, parameters)
+
+    def counted_read(self, SessionFields session not None, read not None, core, parameters, version):
+        cdef double began_s = self.clock_s()
+        rows = read(core, parameters, version)
+        if type(rows) is list:
+            self.add_run(session, began_s, len(<list> rows))
+        return rows
+
+    cdef object run_counted(self, SessionFields session, parameters):
+        cdef unsigned long long count = session.backend.count
+        cdef double began_s = self.clock_s()
+        result = self.run(session, parameters)
+        if result is not None and session.backend.count == count:            # else it has counted itself
+            self.add_run(session, began_s, (<ResultFields?> result).row_count)
+        return result
 
     cpdef bint is_for(self, catalog) except -1:
         return catalog is self.catalog or catalog.version == self.catalog.version
@@ -425,6 +485,7 @@ cdef class KnownTexts:
     def execute(self, text, parameters=()):
         """Runs the statements of a text; gives the result of the last."""
         cdef SessionFields session = <SessionFields?> self.session
+        cdef StatementRun fast
         if self.notices:
             self.notices.clear()
         if session.scope is not self._scope:
@@ -432,10 +493,10 @@ cdef class KnownTexts:
         if (type(parameters) is tuple or type(parameters) is list) and session.only_executor is None:
             self.configuration.text = text
             fast = (<dict> self._fast).get(text)
-            if fast is not None and (result := fast.run(session, parameters)) is not None:
+            if fast is not None and (result := fast.run_counted(session, parameters)) is not None:
                 return result
             fast = (<dict> self._fast).get(tuple([text] + [type(value) for value in parameters]))
-            if fast is not None and (result := fast.run(session, parameters)) is not None:
+            if fast is not None and (result := fast.run_counted(session, parameters)) is not None:
                 return result
             if not parameters and (result := self._execute_lifted(text)) is not None:
                 return result

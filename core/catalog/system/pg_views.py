@@ -97,7 +97,12 @@ table("pg_catalog.pg_locks", """locktype text, database oid, relation oid, page 
     bool, fastpath bool=f, waitstart timestamptz""")(partial(_of_activity, "locks"))
 table("pg_catalog.pg_stat_statements", """userid oid, dbid oid, toplevel bool=t, queryid bigint, query text, calls
     bigint, total_exec_time double, min_exec_time double, max_exec_time double, mean_exec_time double, stddev_exec_time
-    double, rows bigint, errors bigint, usename name, language text, node bigint""")(
+    double, rows bigint, errors bigint, usename name, language text, node bigint, plans bigint, total_plan_time
+    double, min_plan_time double, max_plan_time double, mean_plan_time double, stddev_plan_time double,
+    shared_blks_hit bigint, shared_blks_read bigint, shared_blks_dirtied bigint, shared_blks_written bigint,
+    local_blks_hit bigint, local_blks_read bigint, local_blks_dirtied bigint, local_blks_written bigint, temp_blks_read
+    bigint, temp_blks_written bigint, blk_read_time double, blk_write_time double, temp_blk_read_time double,
+    temp_blk_write_time double, wal_records bigint, wal_fpi bigint, wal_bytes bigint""")(
         partial(_of_activity, "statements"))
 
 

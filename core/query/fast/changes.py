@@ -104,7 +104,10 @@ class SessionChange(FastStatement):
             return None
         assert isinstance(session, Session)
         session.engine.shortcuts.missed("sql_change_in_session")
+        return session.backend.run(session, "sql", self.text, self._run_in_session, session, values)
 
+    def _run_in_session(self, session: Session, values: Parameters) -> Result | None:
+        """It may wait, fail or take long, so other sessions must see it."""
         def work(rows: RowTransaction) -> Result:
             if rows.catalog is not self.catalog and not self.is_for(rows.catalog):
                 raise StalePlan

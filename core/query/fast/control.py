@@ -20,8 +20,9 @@ class Control(FastStatement):
 
     __slots__ = ()
 
-    def __init__(self, tag: str) -> None:
+    def __init__(self, tag: str, text: str) -> None:
         super().__init__(Catalog(), tag, True)
+        self.text = text
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
         if parameters or session.is_failed or session.depth or (session.all_rows is None) != (self.tag == "BEGIN"):

@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.rows.statement_runs import ChangeRun, KeyRead, ReadRun, StatementRun, set_classes
+from phantomdb.core._ext.rows.statement_runs import ChangeRun, KeyRead, QueryRun, ReadRun, StatementRun, set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
@@ -54,6 +54,8 @@ class FastStatement(StatementRun):
     __slots__ = ()
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool) -> None:
+        self.language, self.text = "sql", ""                 # the frontend sets them
+        self.is_sampled = isinstance(self, ReadRun | QueryRun)
         self.tag, self.catalog, self.is_exact = tag, catalog, is_exact
         self.used = frozenset()
         self.fits = None                                     # its test of the parameters, if it has one

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.document_rows import DOCUMENTS, ROWS, STALE
 from phantomdb.core._ext.rows.document_writer import DocumentWriter
+from phantomdb.core._ext.rows.statement_runs import RunCounter
 from phantomdb.core._ext.rows.writes import begin
 from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.query.fast.statements import FastChange
@@ -37,12 +38,14 @@ EXACT = 1 << 53                          # from here on numbers in an index may 
 class FastCollection(FastChange):
     """The fast path of a collection whose rows the compiled code can read and write."""
 
-    __slots__ = ("_indexes", "_plain", "_writer", "documents")
+    __slots__ = ("_finds", "_indexes", "_plain", "_writer", "documents")
 
-    def __init__(self, catalog: Catalog, documents: DocumentTable, writer: DocumentWriter) -> None:
+    def __init__(self, catalog: Catalog, name: str, documents: DocumentTable, writer: DocumentWriter) -> None:
         super().__init__(catalog, "", True, documents.table.id, lambda _core, _work: None)
         assert documents.plain is not None
         self.documents, self._plain, self._writer = documents, documents.plain, writer
+        self.language, self.text = "documents", f"{name}.write"
+        self._finds = RunCounter("documents", f"{name}.find", is_sampled=True)
         # path -> number of an index over this path alone, which has all documents
         self._indexes: dict[str, int] = {}
         if documents.layout.expiry is None:
@@ -53,12 +56,12 @@ class FastCollection(FastChange):
                     self._indexes[documents.index_keys(index)[0][0]] = number
 
     @classmethod
-    def of(cls, session: Session, catalog: Catalog, table: Table) -> FastCollection | None:
+    def of(cls, session: Session, catalog: Catalog, name: str, table: Table) -> FastCollection | None:
         """The fast path of a collection; None: it has none."""
         documents = document_table(session.engine, table)
         if documents.plain is None or catalog.referencing(table.id):
             return None
-        return cls(catalog, documents, DocumentWriter(rules_of(session.engine.tables.layouts, catalog, table.id)))
+        return cls(catalog, name, documents, DocumentWriter(rules_of(session.engine.tables.layouts, catalog, table.id)))
 
     def _is_open_to(self, session: Session) -> bool:
         """Nothing here knows of grants and policies."""
@@ -78,9 +81,11 @@ class FastCollection(FastChange):
             changed = documents.changed_count
             return (result,)
 
+        began_s = self.start_clock()
         results: tuple[T] | None = self._run(session, apply, None)
         if results is not None:
             session.engine.figures.note(self.table, changed)
+            self.note(session, began_s, 0)
         return results
 
     def find_by_id(self, session: Session, filter_: Mapping[str, Any]) -> Any:
@@ -92,7 +97,11 @@ class FastCollection(FastChange):
             return STALE
         if rows is not None:
             rows.fence(self.table)
-        return self._plain.get(None if rows is None else rows.transaction.core, identity, DOCUMENTS, self.version_row)
+        began_s = self._finds.start_clock()
+        found = self._plain.get(None if rows is None else rows.transaction.core, identity, DOCUMENTS, self.version_row)
+        if found is not STALE:
+            self._finds.note(session, began_s, 0)
+        return found
 
     def change_by_id(self, session: Session, filter_: Mapping[str, Any], change: Callable[[Document], Document] | None
                    ) -> tuple[int, int] | None:
@@ -116,9 +125,11 @@ class FastCollection(FastChange):
             check_size(new := change(document), document)
             return 1, int(writer.replace(core, row_key, data, new))
 
+        began_s = self.start_clock()
         counts: tuple[int, int] | None = self._run(session, apply, None)
         if counts is not None:
             session.engine.figures.note(self.table, counts[1])
+            self.note(session, began_s, 0)
         return counts
 
     def find_by_index(self, session: Session, filter_: Mapping[str, Any], most: int = FEW) -> Any:
@@ -130,7 +141,10 @@ class FastCollection(FastChange):
         number = self._indexes.get(path)
         if number is None or type(value) not in PLAIN or (isinstance(value, int) and not -EXACT < value < EXACT):
             return STALE
-        return self._plain.equal(number, value, most, self.version_row)
+        began_s = self._finds.start_clock()
+        if (found := self._plain.equal(number, value, most, self.version_row)) is not STALE:
+            self._finds.note(session, began_s, 0)
+        return found
 
     def snapshot(self, session: Session) -> TransactionCore | None:
         """A snapshot, which the caller rolls back; None: the catalog has changed, or rules concern the session."""

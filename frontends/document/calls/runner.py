@@ -177,4 +177,4 @@ class CollectionRunner:
     def _learn(self, core: Session, catalog: Catalog, table: Table) -> None:
         fast = self.fast
         if core.engine.shortcuts.are_on and (fast is None or fast.table != table.id or not fast.is_for(catalog)):
-            self.fast, self._obstacle = FastCollection.of(core, catalog, table), "document_table"
+            self.fast, self._obstacle = FastCollection.of(core, catalog, self.name, table), "document_table"

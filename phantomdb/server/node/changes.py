@@ -53,7 +53,7 @@ def run_deferred(session: Session, change: FastChange, parameters: list[Any]) ->
     use the general path; nothing has happened."""
     session.commits = commits = DeferredCommit()
     try:
-        result = change.run(session, parameters)
+        result = change.counted(session, parameters)
     finally:
         session.commits = None
     if result is None or commits.transaction is None:

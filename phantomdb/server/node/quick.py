@@ -88,7 +88,8 @@ class QuickCalls:
             if isinstance(read := fast.read, RangeQuery):
                 fast = copy.copy(fast)
                 fast.read = read.few
-            self._answers.learn(number, classes, fast.read, fast.version_row, fast.tag, partial(self._inside, fast))
+            counted = partial(fast.counted_read, self._calls.session, fast.read)
+            self._answers.learn(number, classes, counted, fast.version_row, fast.tag, partial(self._inside, fast))
         elif type(fast) is FastChange:
             is_routed = self._store.term.is_remote or (
                 self._store.is_spread and bool(fast.catalog.table(fast.table).spread_by))
@@ -101,7 +102,7 @@ class QuickCalls:
 
     def _inside(self, fast: FastStatement, _number: Any, parameters: list[Any]) -> Wire | None:
         """In a transaction."""
-        result = fast.run(self._calls.inner or self._calls.session, parameters)
+        result = fast.counted(self._calls.inner or self._calls.session, parameters)
         if result is None:
             return None
         rows = result.fetchall() if result.has_rows else None

@@ -16,6 +16,7 @@ from __future__ import annotations
 import hashlib
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import msgpack
@@ -91,20 +92,31 @@ class Receipts:
         if nothing was committed, and AnswerLost if the call was done but its answer is not stored."""
         if number in self._answers:
             return _repeated(self._answers.pop(number))
-        tries = Tries(RETRY_TIMEOUT_S)
-        self._number, self._session.commits = number, self
+        session, count = self._session, self._session.backend.count
+        self._number, session.commits = number, self
         try:
-            while True:
-                try:
-                    return self._once(work, failed)
-                except RetryableConflict as conflict:
-                    if conflict is not self._conflict:
-                        raise
-                    with self._database.transaction(isolation="snapshot") as probe:
-                        tries.wait(conflict, probe)
-                    self._session.is_repeated = True
+            return self._once(work, failed)
+        except RetryableConflict as conflict:
+            if conflict is not self._conflict:
+                raise
+            return session.backend.repeat(session, count, partial(self._repeat, conflict, work, failed))
         finally:
-            self._session.commits, self._session.is_repeated = None, False
+            session.commits, session.is_repeated = None, False
+
+    def _repeat(self, conflict: RetryableConflict, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]
+                ) -> Wire:
+        session = self._session
+        tries, session.is_repeated = Tries(RETRY_TIMEOUT_S, session.lock_timeout_s), True
+        while True:
+            with self._database.transaction(isolation="snapshot") as probe:
+                probe.holder.pid = session.backend.number
+                tries.wait(conflict, probe)
+            try:
+                return self._once(work, failed)
+            except RetryableConflict as error:
+                if error is not self._conflict:
+                    raise
+                conflict = error
 
     def _once(self, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
         self._is_split, self._conflict = False, None

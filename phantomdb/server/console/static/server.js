@@ -50,7 +50,7 @@ const SECTIONS = {
             statement(text)])
         return [titledTable("What has taken most time", ["Share", "Total", "Calls", "Mean", "Longest", "Rows", "Failed",
             "Statement"], lines, "Nothing has run yet."),
-        aside("Reads and small changes by key take a fast path, and are not counted. ", button("Reset",
+        aside("Since the server's start, or the last reset. ", button("Reset",
             () => confirmed("Reset the figures?", "They begin at zero on every node.", "Reset them",
                 () => act("SELECT pg_stat_statements_reset()", "Reset"))))]
     }},

@@ -1,0 +1,37 @@
+"""The figures of pg_stat_statements, and what a fast statement needs to add to them without Python's interpreter."""
+from collections.abc import Callable
+
+from phantomdb.core.activity.history import History, Origin, Source, Statement, Watched
+
+class Figures:
+    """Of the runs of one statement. The times are those of the runs that succeeded."""
+
+    calls: int
+    errors: int
+    rows: int
+    total_s: float
+    squares: float
+    min_s: float
+    max_s: float
+    def note(self, duration_s: float, rows: int) -> None:
+        """Counts a run that has succeeded."""
+    def add(self, other: Figures) -> None: ...
+
+class HistoryFields:
+    """The base of History."""
+
+    trace: Callable[[Statement, Watched, Origin], None] | None
+    slow_s: float
+    _fast: dict[Source, dict[str, Figures]]                  # backends add to these by text, without the mutex
+    def source(self, session: Watched, backend: Origin, language: str) -> Source: ...
+
+class BackendFields:
+    """The base of Backend."""
+
+    history: History
+    statement: Statement | None          # that runs; a fast one is never shown so
+    fast_language: str
+    fast_text: str | None                # of the last statement, if that was a fast one
+    fast_ended_s: float
+    count: int                           # of the statements that have ended
+    def __init__(self, history: History) -> None: ...

@@ -1,0 +1,77 @@
+"""The figures of pg_stat_statements, and what a fast statement needs to add to them without Python's interpreter.
+
+    HistoryFields    base of History (core/activity/history.py)
+    BackendFields    base of Backend (core/activity/backends.py)
+
+No Python code runs between finding a statement's figures and changing them, so the GIL is the only lock needed.
+"""
+cimport cython
+from libc.math cimport INFINITY
+from posix.time cimport CLOCK_MONOTONIC, CLOCK_REALTIME_COARSE, clock_gettime, timespec
+
+
+cdef double monotonic_s() noexcept:
+    cdef timespec now
+    clock_gettime(CLOCK_MONOTONIC, &now)
+    return now.tv_sec + now.tv_nsec * 1e-9
+
+
+@cython.final
+cdef class Figures:
+    def __cinit__(self):
+        self.min_s = INFINITY
+
+    cpdef void note(self, double duration_s, long long rows) noexcept:
+        self.calls += 1
+        self.rows += max(rows, 0)
+        self.total_s += duration_s
+        self.squares += duration_s * duration_s
+        self.min_s, self.max_s = min(self.min_s, duration_s), max(self.max_s, duration_s)
+
+    def add(self, Figures other not None):
+        self.calls, self.errors = self.calls + other.calls, self.errors + other.errors
+        self.rows += other.rows
+        self.total_s, self.squares = self.total_s + other.total_s, self.squares + other.squares
+        self.min_s, self.max_s = min(self.min_s, other.min_s), max(self.max_s, other.max_s)
+
+
+@cython.auto_pickle(False)
+cdef class HistoryFields:
+    """History says what they mean."""
+
+    def __cinit__(self):
+        self._fast = {}
+
+    cpdef tuple source(self, session, backend, str language):
+        is_user = backend.is_user                            # an application has too many users to tell apart
+        return "" if is_user else session.user, session.role, is_user, session.name, language
+
+    cdef dict fast_figures(self, tuple source):
+        figures = self._fast.get(source)
+        return self._fast.setdefault(source, {}) if figures is None else figures
+
+
+@cython.auto_pickle(False)
+cdef class BackendFields:
+    def __init__(self, HistoryFields history not None):
+        self.history = history
+
+    cdef int note_fast(self, session, scope, str language, str text, double duration_s, long long rows) except -1:
+        """Counts a statement that has succeeded on a fast path. `scope`: the session's."""
+        cdef timespec now
+        cdef Figures figures
+        if self.history.trace is not None or duration_s >= self.history.slow_s:
+            self.note_in_full(session, language, text, duration_s, rows)
+            return 0
+        clock_gettime(CLOCK_REALTIME_COARSE, &now)
+        if scope is not self.scope or language is not self.fast_language:
+            self.figures = self.history.fast_figures(self.history.source(session, self, language))
+            self.scope, self.fast_language = scope, language
+        self.fast_text, self.fast_ended_s = text, now.tv_sec + now.tv_nsec * 1e-9
+        self.count += 1
+        figures = self.figures.get(text)
+        if figures is None:
+            self.history.make_room()
+            figures = self.figures.setdefault(text, Figures())
+        figures.note(duration_s, rows)
+        return 0
