@@ -19,8 +19,13 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=5.0, help="simulated seconds of faults in each run")
     parser.add_argument("--transactions", action="store_true",
                         help="simulate several groups on real stores, and transactions across them")
+    parser.add_argument("--splits", action="store_true", help="as --transactions, and groups are split meanwhile")
     options = parser.parse_args()
-    kind = TransactionSimulation if options.transactions else Simulation
+
+    def kind(seed: int) -> Simulation | TransactionSimulation:
+        return (TransactionSimulation(seed, options.splits) if options.transactions or options.splits else
+                Simulation(seed))
+
     if options.seed is not None:
         simulation = kind(options.seed)
         simulation.world.trace = print

@@ -1,6 +1,8 @@
-"""Three, five and three processes under a bank, list-append and a subscriber, with kill -9 at each step of a move."""
+"""Three, five and three processes under a bank, list-append and a subscriber, with kill -9 at each step of a split
+and of a move."""
 from __future__ import annotations
 
+import signal
 import subprocess
 import sys
 import threading
@@ -11,6 +13,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import dying_in_splits
 import pytest
 from bank import ACCOUNTS, OPENING, Bank
 from isolation_checker import Workload
@@ -40,8 +43,10 @@ class Processes:
     def start(self, number: int) -> None:
         node_port, peer_port = self._ports[number]
         join = ["--join", self.url] if self.servers else []
-        self.servers[number] = server = Server(self._folder / str(number), f"--node-port={node_port}",
-                                               f"--peer-port={peer_port}", f"--zone={'abc'[(number - 1) % 3]}", *join)
+        self.servers[number] = server = Server(
+            self._folder / str(number), f"--node-port={node_port}", f"--peer-port={peer_port}",
+            f"--zone={'abc'[(number - 1) % 3]}", *join,
+            python=(sys.executable, dying_in_splits.__file__, str(self._folder)))
         self._stack.callback(lambda: server.process.returncode is None and server.kill())
 
     def ask(self, *words: object) -> Any:
@@ -58,6 +63,22 @@ class Processes:
             return found["balance"]["is_at_rest"] and not found["balance"]["waits"] and is_whole(found) and found
 
         return eventually(at_rest, 300)
+
+    def limit_groups(self, count: int | None) -> None:
+        limit = self._folder / dying_in_splits.LIMIT
+        limit.unlink() if count is None else limit.write_text(str(count))
+
+    def kill_in_a_split(self, step: str) -> None:
+        count = len(self.settle()["groups"]) + 1
+        (self._folder / step).touch()
+        self.limit_groups(count)
+        number = eventually(lambda: next((number for number, server in self.servers.items()
+                                          if server.process.poll() is not None), None), 300)
+        assert self.servers[number].process.returncode == -signal.SIGKILL
+        print(f"kill -9 of node {number} when {step}")
+        self.servers[number].process.communicate()
+        self.start(number)
+        eventually(lambda: len(self.settle()["groups"]) == count)
 
     def kill_in_a_move(self, step: str, victim: str) -> bool:
         """False: all came to rest before any move was seen at that step."""
@@ -139,15 +160,17 @@ def test_three_five_three_nodes(processes: Processes, tmp_path: Path, seed: int,
     bank = Bank([f"{processes.url}?read=nearest", processes.url])
     with (closing(Subscriber(processes.url, since)) as subscriber,
           closing(Workload(processes.url, tmp_path / "history", is_spread=True)) as lists):
-        processes.ask("balance", True, None)
+        processes.limit_groups(4)
         for number in (4, 5):
             processes.start(number)
-        processes.settle()
-        processes.ask("balance", False, None)
+        for step in [*dying_in_splits.STEPS][4 * seed:4 * seed + 4]:             # five nodes take four splits
+            processes.kill_in_a_split(step)
+            bank.goes_on()
+        processes.limit_groups(None)
         assert processes.kill_in_a_move("joins", "leader of the root")
         found = processes.settle()
         assert Counter(replica["node"] for group in found["groups"] for replica in group["replicas"]) == {
-            1: 2, 4: 2, 2: 2, 5: 2, 3: 4}, "each group has one replica in each zone"
+            1: 4, 4: 4, 2: 4, 5: 4, 3: 8}, "each group has one replica in each zone"
         if is_thorough:
             kill_at_each_step(processes, bank, Random(seed))
         for number, victim in ((1, "target"), (2, "source")):

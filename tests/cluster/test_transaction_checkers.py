@@ -48,7 +48,7 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         Mutant(Serving, "_read", "await leadership.confirm()", "pass", "reads"),
         cases.test_a_deposed_leader_answers_no_read),
     "a read waits neither for a prepared writer nor for a majority": (
-        Mutant(Participant, "read", "leading.close_past(batch, snapshot)\n        return leading.get",
+        Mutant(Participant, "_read", "leading.close_past(batch, snapshot)\n        return leading.get",
                "return leading.get", "reads"),
         cases.test_a_read_waits_for_a_prepared_writer_and_for_a_majority),
     # commits

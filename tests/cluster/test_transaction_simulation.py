@@ -15,6 +15,13 @@ def test_seeds() -> None:
     assert min(outcomes[outcome] for outcome in ("committed", "aborted", "unknown")) > 20
 
 
+def test_seeds_with_splits() -> None:
+    simulations = [TransactionSimulation(seed, has_splits=True) for seed in range(3)]
+    for simulation in simulations:
+        simulation.run()
+    assert {4, 8, 24} <= {group for simulation in simulations for group in simulation.places}
+
+
 def test_one_seed_is_one_run() -> None:
     assert TransactionSimulation(2).run(2.0) == TransactionSimulation(2).run(2.0)
 
@@ -24,3 +31,10 @@ def test_one_seed_is_one_run() -> None:
 def test_many_seeds(first: int) -> None:
     for seed in range(first, first + 100):
         TransactionSimulation(seed).run(15.0)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("first", range(2000, 2300, 100))
+def test_many_seeds_with_splits(first: int) -> None:
+    for seed in range(first, first + 100):
+        TransactionSimulation(seed, has_splits=True).run(10.0)

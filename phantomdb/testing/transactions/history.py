@@ -24,7 +24,7 @@ _ENTRY = Struct("<QQ")
 
 
 class Key(NamedTuple):
-    group: int
+    group: int                       # its tree, and so its group unless that has yet to be split off
     number: int
 
     @property

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from itertools import pairwise
 from typing import Protocol, TypeVar
 
 from phantomdb.cluster import messages
@@ -48,6 +49,8 @@ class SimulatedNode(Process):
         self.clock_error_s = 0.0                             # of the clock that gives timestamps
         self.replicas = {group: SimulatedReplica(self, group, nodes, self.turn)
                          for group, nodes in cluster.places.items() if number in nodes}
+        self.known = [group for group in cluster.places if group != ROOT]    # its map, which a split outdates
+        self.first_trees = {group: following - group for group, following in pairwise([*sorted(self.known), TREES])}
 
     def start(self) -> None:
         self._begin_life()
@@ -88,8 +91,7 @@ class SimulatedNode(Process):
     def _receive(self, data: bytes) -> None:
         if data[:1] == REQUESTS:
             self.agent.requests.receive(data[1], data[2:])
-        else:
-            replica = self.replicas[data[0] - 1]
+        elif replica := self.replicas.get(data[0] - 1):
             replica.raft.step(messages.decode(data[1:]), self.now())
             replica.is_due = True
         self.turn()
@@ -114,13 +116,17 @@ class SimulatedNode(Process):
     # ---- Host ------------------------------------------------------------------------------------
 
     def groups(self) -> Sequence[int]:
-        return [group for group in self.cluster.places if group != ROOT]
+        return self.known
+
+    def owner(self, tree: int) -> int:
+        """The group that has it by this node's map; ROOT for ROOT."""
+        return max((group for group in self.known if group <= tree), default=ROOT)
 
     def nodes(self, group: int) -> Sequence[int]:
         return self.cluster.places[group]
 
     def trees(self, group: int) -> int:
-        return min((other for other in self.cluster.places if other > group), default=TREES) - group
+        return self.first_trees[group]
 
     def has_requests(self) -> bool:
         return True

@@ -4,6 +4,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from phantomdb.cluster.frames import TREES
+from phantomdb.cluster.groups.map import Group
 from phantomdb.cluster.log import Section
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import AnyMessage
@@ -13,6 +14,7 @@ from phantomdb.cluster.replica import ANSWER_S, ROOT
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.options import Options
 from phantomdb.core.storage.memory_disk import CrashMode, MemoryFileSystem
+from phantomdb.core.storage.spread.splits import copy_trees
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.testing.process import Process
 
@@ -23,17 +25,19 @@ CRASH_MODES: tuple[CrashMode, ...] = ("lost", "kept", "torn")
 class SimulatedReplica:
     """Does what LocalReplica does, in simulated time. Its log keeps all entries, so it needs no checkpoints."""
 
-    def __init__(self, process: Process, group: int, nodes: tuple[int, ...], synced: Callable[[], None]) -> None:
+    def __init__(self, process: Process, group: int, nodes: tuple[int, ...], synced: Callable[[], None],
+                 disk: MemoryFileSystem | None = None) -> None:
         self._process, self.group, self._synced = process, group, synced
-        self._disk = MemoryFileSystem()
+        self._disk = disk or MemoryFileSystem()
         self._open()
-        self.log.append_mark(Section(3, 0, Members(nodes, newest_id=max(nodes)), 3))
+        first = max(3, self.log.last + 1)
+        self.log.append_mark(Section(first, 0, Members(nodes, newest_id=max(nodes)), first))
         self.log.sync()
         self.is_installing = False
         self.requests = 0
 
     def _open(self) -> None:
-        self.log = StoreLog(LocalStore("/db", Options(
+        self.log = StoreLog(LocalStore(f"/{self.group}", Options(
             file_system=self._disk, replicated=True, partitions=1 if self.group == ROOT else TREES, retention_s=0,
             memtable_bytes=1 << 20, block_cache_bytes=1 << 20, log_segment_bytes=64 << 10,
             value_threshold_bytes=LARGE_BYTES)))
@@ -41,6 +45,17 @@ class SimulatedReplica:
     @property
     def store(self) -> LocalStore:
         return self.log.store
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether a copy of its tables needs no majority, for which a simulation could not wait."""
+        return self.visible >= self.log.last
+
+    def split_off(self, group: Group) -> SimulatedReplica:
+        """The new replica has a disk of its own, with what a power loss would leave of its folder."""
+        copy_trees(self.store, f"/{group.number}", group.first_trees, group.split_at)
+        return SimulatedReplica(self._process, group.number, group.founders, self._synced,
+                                self._disk.crash_image("lost"))
 
     def start(self, settings: Settings) -> None:
         self.raft = Raft(self._process.replica, self.log, self._process.now(), settings)

@@ -2,6 +2,7 @@
 snapshot, divides its keys into parts, and hands these to the node's coordinator."""
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable
 from contextlib import ExitStack
 
@@ -31,8 +32,8 @@ def batch_of(keys: Iterable[Key], value: bytes | None = None) -> bytes:
                     for key in sorted(keys))
 
 
-def _trees(group: int) -> int:
-    return 0 if group == ROOT else 1 << group
+def _trees(keys: Iterable[Key]) -> int:
+    return sum({1 << key.group for key in keys if key.group != ROOT})
 
 
 class Session:
@@ -57,19 +58,24 @@ class Session:
         keys = KeySpace(root.store.engine, ord("k"))
         self._in_root = self._snapshots.enter_context(keys.snapshot_at(record.snapshot))
 
+    def _divided(self, keys: Iterable[Key]) -> defaultdict[int, list[Key]]:
+        shares = defaultdict(list)
+        for key in keys:
+            shares[self.node.owner(key.group)].append(key)
+        return shares
+
     async def read(self, keys: Iterable[Key]) -> list[int | None]:
         keys, snapshot = list(keys), self.record.snapshot
-        groups = sorted({key.group for key in keys} - {ROOT})
-        answers = await self._agent.coordinator.read([(group, encode_request(
-            Read.KEYS, _trees(group), snapshot, 0, batch_of(key for key in keys if key.group == group)))
-            for group in groups])
+        answers = await self._agent.coordinator.read([
+            (group, encode_request(Read.KEYS, _trees(its), snapshot, 0, batch_of(its)))
+            for group, its in sorted(self._divided(keys).items()) if group != ROOT])
         rows = {key: value for answer in answers for key, value, _ in decode(answer)}
         return [self._note(key, self._in_root.get(key.stored[1:]) if key.group == ROOT else rows.get(key.stored))
                 for key in keys]
 
     async def scan(self, group: int) -> list[int | None]:
         [answer] = await self._agent.coordinator.read([(group, encode_request(
-            Read.PAGE, _trees(group), self.record.snapshot, 100, encode_range(b"t", b"u")))])
+            Read.PAGE, 1 << group, self.record.snapshot, 100, encode_range(b"t", b"u")))])
         rows = {key: value for key, value, _ in decode(decode_page(answer)[0])}
         return [self._note(key, rows.get(key.stored)) for key in (Key(group, number) for number in range(KEYS))]
 
@@ -84,12 +90,12 @@ class Session:
         number, snapshot = self.record.number, self.record.snapshot
         flags = (self._isolation != "serializable") * VALIDATES_WRITES | (self._holder > 0) * LOCKS_READS
         value = b"%d%b" % (number, b" " * self.node.cluster.padding * (number % 5 == 0))
+        read, written = self._divided(reads), self._divided(writes)
+        writers = tuple(sorted(written))
         return Work(snapshot, {group: Part(
-            snapshot, self._holder, _trees(group), flags | (group in self._held) * HAS_CLAIMS,
-            batch_of(key for key in reads if key.group == group),
-            batch_of((key for key in writes if key.group == group), value)).encode()
-            for group in sorted({*others, *(key.group for key in reads | writes)})},
-            tuple(sorted({key.group for key in writes})), self._holder)
+            snapshot, self._holder, _trees(read[group] + written[group]), flags | (group in self._held) * HAS_CLAIMS,
+            batch_of(read[group]), batch_of(written[group], value)).encode()
+            for group in sorted({*others, *read, *written})}, writers, self._holder)
 
     def _guard(self, writes: set[Key]) -> None:
         guarded = self._read | (set() if self._isolation == "serializable" else writes)

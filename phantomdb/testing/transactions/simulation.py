@@ -3,7 +3,8 @@
     python -m phantomdb.testing --transactions --seed 42
 
 For some seconds everything fails while clients work at all isolation levels. Then the faults end, commits have to go
-on, and nothing may stay prepared or claimed. history.py checks what the clients were told.
+on, and nothing may stay prepared or claimed. With --splits, groups are split meanwhile.
+history.py checks what the clients were told.
 """
 from __future__ import annotations
 
@@ -16,6 +17,7 @@ from typing import NamedTuple
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.raft_state import Impossible, Settings
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import logger, report
 from phantomdb.cluster.transactions.tasks import Work
 from phantomdb.core._ext.spread.batches import decode
@@ -37,12 +39,14 @@ from phantomdb.testing.transactions.history import History, Key, Transaction, ve
 from phantomdb.testing.transactions.node import SimulatedNode
 from phantomdb.testing.transactions.replica import LARGE_BYTES
 from phantomdb.testing.transactions.sessions import KEYS, Session, batch_of
+from phantomdb.testing.transactions.splits import Splits
 from phantomdb.testing.world import World
 
 PLACES: tuple[dict[int, tuple[int, ...]], ...] = (
     {0: (1, 2, 3), 16: (1, 2, 3)}, {0: (1, 2, 3), 16: (3, 4, 5)}, {0: (1, 2, 3), 8: (2, 3, 4), 16: (1, 3, 4)})
+HALVES = (0, 4, 8, 16, 24)           # the groups that there are after all splits
 PATIENCE_S = 90                      # simulated time in which the cluster must recover once the faults end
-EXPECTED = RetryableConflict, GroupUnavailable, NotLeader, CommitUnknown, SnapshotTooOld
+EXPECTED = RetryableConflict, GroupUnavailable, NotLeader, CommitUnknown, SnapshotTooOld, Moved
 
 
 class Report(NamedTuple):
@@ -60,6 +64,12 @@ class Scene(Cluster):
         super().__init__(world, places, settings)
         self.transactions: list[Transaction] = []
         self.keys = [Key(group, number) for group in self.places for number in range(KEYS)]
+        self.splits: Splits | None = None
+
+    def allow_splits(self, prompt_share: float = 1.0) -> Splits:
+        self.keys = [Key(group, number) for group in (ROOT, *HALVES) for number in range(KEYS)]
+        self.splits = Splits(self, prompt_share)
+        return self.splits
 
     def begin(self, node: SimulatedNode, steps: Callable[[Session], Work[object]],
               isolation: Isolation = "serializable") -> Transaction:
@@ -95,13 +105,15 @@ class Scene(Cluster):
 
     def is_at_rest(self) -> bool:
         """Whether all groups have leaders that hold nothing, and all replicas have all entries."""
+        if self.splits and not self.splits.is_at_rest:
+            return False
         for group, nodes in self.places.items():
             leader = self.leader_of(group)
             leadership = leader and leader.agent.leaderships.by_group.get(group)
             if not leadership or not leadership.ready.is_done or leadership.is_over:
                 return False
             participant, last = leadership.ready.value, leadership.replica.raft.log.last
-            if participant.prepared or participant.holders() or any(
+            if participant.prepared or participant.holders() or participant.is_handing_over or any(
                     self.machines[node].replicas[group].visible != last for node in nodes):
                 return False
         return True
@@ -114,13 +126,14 @@ class Scene(Cluster):
             if not isinstance(transaction.error, (*EXPECTED, type(None))):
                 raise Violation(f"errors: transaction {transaction.number} got {transaction.error!r}")
         replicas = {group: [self.machines[node].replicas[group] for node in nodes]
-                    for group, nodes in self.places.items()}
+                    for group, nodes in sorted(self.places.items())}
         history = History(self.transactions, [
             version for first, *_ in replicas.values() for version in versions_in(first.log, first.visible)])
         history.check()
         for key in self.keys:
-            for replica in replicas[key.group]:
-                rows = decode(LeadingEngine(replica.store.engine, key.group, leads=False).get(batch_of([key]), 0, True))
+            group = max(group for group in replicas if group <= key.group)
+            for replica in replicas[group]:
+                rows = decode(LeadingEngine(replica.store.engine, group, leads=False).get(batch_of([key]), 0, True))
                 if (int(rows[0][1] or 0) if rows else None) != history.value(key):
                     raise Violation(f"replicas: {key} is {rows} at node {replica.raft.replica}, and "
                                     f"{history.value(key)} in the log")
@@ -171,7 +184,7 @@ class _Faults(ProcessFaults[SimulatedNode]):
 
 
 class TransactionSimulation(Scene):
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, has_splits: bool = False) -> None:
         world = World(seed)
         random = world.random
         election_s = random.choice([0.2, 0.6])
@@ -188,7 +201,9 @@ class TransactionSimulation(Scene):
         self._pause_s = random.choice([0.02, 0.05])          # between the beginnings of two transactions
         self._is_busy = True
         self.faults = _Faults(self)
-        if self.faults.compact not in self.faults.kinds:     # it drops large values, and the log with them
+        if has_splits:
+            self.allow_splits(random.choice([0.1, 0.5, 1.0]))
+        elif self.faults.compact not in self.faults.kinds:   # it drops large values, and the log with them
             self.padding = LARGE_BYTES
 
     def run(self, seconds: float = 5.0) -> Report:
@@ -198,6 +213,8 @@ class TransactionSimulation(Scene):
                 self.run_until(self.is_at_rest)
                 self._next()
                 self.faults.begin()
+                for group in (0, 16, 0) if self.splits else ():
+                    self.world.after(self.world.random.uniform(0, seconds), self._split, group)
                 self.world.run(self.world.now + seconds)
                 self.faults.end()
                 self._recover()
@@ -206,6 +223,11 @@ class TransactionSimulation(Scene):
             raise Violation(f"seed {self.seed}, at {self.world.now:.4f} s: {error}") from error
         return Report(self.seed, self.world.fingerprint, self.world.now, self.world.events,
                       dict(Counter(one.outcome for one in self.transactions)))
+
+    def _split(self, group: int) -> None:
+        assert self.splits is not None
+        if group or 4 not in self.places:
+            self.splits.wish(group)
 
     def _recover(self) -> None:
         """Each group must take a commit again."""
