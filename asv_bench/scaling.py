@@ -8,6 +8,7 @@ node's processor time for one INSERT of the cluster. Clients are one process, as
 the node that the call "route" names, as those of connect() do.
 
 With --elastic three nodes become five, and three again, while four clients move money between accounts by run().
+The fifth node splits the four groups into eight.
 """
 from __future__ import annotations
 
@@ -197,6 +198,7 @@ def grow_and_shrink(cluster: Cluster, rows: int, seconds: float) -> None:
     def grow() -> None:
         for _ in range(2):
             cluster.add_node()
+        cluster.until(lambda status: len(status["spread"]["groups"]) == 8, "status")
         cluster.change("balance", False, None)
 
     def shrink() -> None:

@@ -26,10 +26,14 @@ _AS_THE_ROOT = ("level0_compaction_count", "level0_slowdown_count", "level0_stop
                 "compaction_bytes_per_second")
 
 
-class _GroupStore(LocalStore):
-    def __init__(self, directory: str, options: Options, threads: SharedThreads) -> None:
+class GroupStore(LocalStore):
+    def __init__(self, directory: str, options: Options, threads: SharedThreads | None = None) -> None:
         self.shared_threads = threads
         super().__init__(directory, options)
+
+    def _before_background(self) -> None:
+        """Snapshots on other nodes may need any version, until this one hears of the oldest."""
+        keep_versions(self.engine, 1)
 
     def close(self) -> None:
         """Without a flush: the log stays in any case, and a small table for each tree would cost several syncs."""
@@ -56,11 +60,10 @@ class GroupStores:
         ).with_values({name: getattr(options, name) for name in _AS_THE_ROOT} | _of_the_data(root))
         self._threads = self._threads or SharedThreads(options)
         try:
-            store = _GroupStore(path, own, self._threads)
+            store = GroupStore(path, own, self._threads)
         except CorruptionError as error:
             raise CorruptionError(f"{error}. Other nodes have this group: remove the folder {path}, and this node gets "
                                   "a new copy") from None
-        keep_versions(store.engine, 1)                       # until the node hears of the cluster's oldest snapshot
         store.control.set_budgets(options.block_cache_bytes // 64, limits.MIN_MEMTABLE_BYTES, 0, root.transaction_bytes)
         return store
 

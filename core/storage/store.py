@@ -70,9 +70,13 @@ class LocalStore(StoreFiles):
                                  "put the file NODE back, and make a backup of the running cluster", path=self.home)
             self.manifest.leave()
             remove_copies(self.file_system, self.directory)
+        self._before_background()
         self.background = Background(self, self.shared_threads)
         opened_ts = commit_clock_ts()                            # earlier moments match commit timestamps
         self._certain_ts = opened_ts if self.engine.visible_timestamp <= opened_ts + _SECOND else 0
+
+    def _before_background(self) -> None:
+        """For subclasses: the engine is there, and no version has been given up yet."""
 
     @property
     def is_spread(self) -> bool:

@@ -11,7 +11,6 @@ from mutants import Mutant
 from scenes import A1, B1, B2, A, Script, script
 from test_transaction_failures import SWEPT_S
 
-from phantomdb.cluster.transactions.horizon import REPORT_S
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.serving import Serving
 from phantomdb.cluster.transactions.splitting import DRAIN_S
@@ -75,7 +74,6 @@ def test_it_finds_its_moment_in_a_group_that_always_has_claims() -> None:
 
 def test_a_transaction_from_before_is_validated_in_the_new_group() -> None:
     with splitting() as (scene, splits):
-        scene.wait(3 * REPORT_S)                             # from then on, flushes keep what snapshots need
         (stale, go_on), (sound, go_on_too) = scene.paused([U1], [A1]), scene.paused([U2], [U2, B1])
         scene.change([], [U1], node=3)
         splits.wish(A)

@@ -5,6 +5,7 @@ from collections.abc import Callable
 
 from phantomdb.cluster.frames import TREES
 from phantomdb.cluster.groups.map import Group
+from phantomdb.cluster.groups.stores import GroupStore
 from phantomdb.cluster.log import Section
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import AnyMessage
@@ -37,7 +38,7 @@ class SimulatedReplica:
         self.requests = 0
 
     def _open(self) -> None:
-        self.log = StoreLog(LocalStore(f"/{self.group}", Options(
+        self.log = StoreLog((LocalStore if self.group == ROOT else GroupStore)(f"/{self.group}", Options(
             file_system=self._disk, replicated=True, partitions=1 if self.group == ROOT else TREES, retention_s=0,
             memtable_bytes=1 << 20, block_cache_bytes=1 << 20, log_segment_bytes=64 << 10,
             value_threshold_bytes=LARGE_BYTES)))
