@@ -56,6 +56,6 @@ class Horizons:
         present = max(self._ticks.now, engine.visible_timestamp)         # first: no later snapshot is older
         horizon = await self._leaders.ask(ROOT, messages.HORIZON, min(oldest_snapshot(engine) or present, present))
         self.oldest = horizon.oldest or self.oldest
-        for replica in self._host.replicas.values():
+        for replica in self._host.replicas.values() if self.oldest else ():
             keep_versions(replica.store.engine, self.oldest)
         await self._ticks.adopt(horizon.tick)                # or an idle node would hold all others back
