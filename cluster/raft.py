@@ -138,6 +138,11 @@ class Raft(RaftState):
             return self.leading.next_round if self.leading.is_quiet else 0.0
         return 0.0 if self._is_lost else self._heard + self.settings.held_up_s
 
+    def is_quiet(self, now: float) -> bool:
+        """Whether the leader is idle, and so all members had all its entries at its last heartbeat."""
+        leading = self.leading
+        return leading.is_quiet if leading else now < self._quiet_until
+
     def step(self, message: AnyMessage, now: float) -> None:
         if message.to != self.replica:
             return

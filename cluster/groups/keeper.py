@@ -18,6 +18,7 @@ from phantomdb.cluster.groups import balancer, placement, steering
 from phantomdb.cluster.groups.folders import Folders, Made
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
 from phantomdb.cluster.groups.reports import KNOWN_S, Reports
+from phantomdb.cluster.groups.resting import Resting
 from phantomdb.cluster.groups.splits import Splits
 from phantomdb.cluster.groups.stores import GroupStores, bytes_of
 from phantomdb.cluster.groups.view import Led, View
@@ -49,6 +50,7 @@ class Groups:
         self.node, self.folders, self._failed, self._zones = node, folders, failed, zones
         self.reports = Reports(node)
         self._stores = GroupStores(lambda: node.log.store)
+        self._resting = Resting()
         self.map = GroupMap()
         self.undecided: set[int] = set()                     # groups led here whose replicas differ without a majority
         self.rebuilds = 0
@@ -228,6 +230,7 @@ class Groups:
             self.node.post(self._let_root_be_quiet)
         if known.groups or self.held():
             self._look_after_stores()
+            self._resting.look(self.node.replicas.values(), time.monotonic())
             self.node.post(self._report)
         if known.groups and self.node.root.is_leading:
             with suppress(PhantomError):

@@ -2,7 +2,8 @@
 
     write buffers   the root keeps its own; the groups together get twice as much, out of `block_cache_bytes`
     block cache     the rest: half of it in equal parts for the root and each group, half by the bytes that they hold
-    log             each group keeps its trees' share of `log_kept_bytes`, and so bridges the same absence as the root
+    log             each group keeps its trees' share of `log_kept_bytes`, and so bridges the same absence as the root;
+                    at rest none (resting.py)
 """
 from __future__ import annotations
 

@@ -382,6 +382,9 @@ class Background:
             return False
         if self.options.durability == "interval":
             self.control.sync_commits()
+        if self.store.is_resting:
+            self._give_up_log()
+            return False
         self.control.prepare_log()
         limit = LOG_SEGMENTS_KEPT_FACTOR * max(self.options.memtable_bytes, self.options.log_segment_bytes)
         if self.store.replica is not None:
@@ -391,6 +394,13 @@ class Background:
             if partition is not None:                            # a rarely written partition retains the log
                 self.control.rotate_memtable(partition)
         return False
+
+    def _give_up_log(self) -> None:
+        """All but the current segment. Memtables hold theirs until the flush thread has written them."""
+        if self.control.live_log_bytes() > self.options.log_segment_bytes:
+            self.control.cut_memtables()
+            self.store.release_log()
+        self.control.remove_unused_log()
 
     def figures(self) -> dict[str, Any]:
         return {"flushes": self.flush_count, "flushed_bytes": self.flushed_bytes,

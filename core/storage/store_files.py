@@ -134,6 +134,7 @@ class StoreFiles:
             with contextlib.suppress(StorageError):              # the next opening removes orphans, too
                 self.file_system.unlink(os.path.join(self.directory, name))
         self.replica: Replica | None = None
+        self.rests_at: int | None = None                         # see is_resting; consensus sets it to its last entry
 
     # ---------------------------------------------------------------- the tree
 
@@ -259,11 +260,16 @@ class StoreFiles:
         marks = [(number, mark) for number, _, mark in replica.all_marks() if number <= index]
         return LogStart(index, *marks[-1]) if marks else LogStart(index, before.mark_index, before.mark)
 
+    @property
+    def is_resting(self) -> bool:
+        """Whether no other node needs its log, and nothing has been written since that was found."""
+        return self.replica is not None and self.replica.last == self.rests_at
+
     def release_log(self) -> None:
         """Records which log segments are no longer needed, and releases them."""
         with self.mutex:
             oldest, _ = self.control.oldest_log_segment()
-            if self.replica is not None:
+            if self.replica is not None and not self.is_resting:
                 oldest = self.replica.kept_segment(oldest, self.options.log_kept_bytes)
             if oldest > self.tree.first_log_segment:
                 newest = self.engine.visible_timestamp

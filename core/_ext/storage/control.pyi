@@ -86,6 +86,8 @@ class EngineControl:
         all memtables are empty, returns the current segment and None."""
     def release_log(self, segment: int) -> None:
         """Releases the log segments below `segment`."""
+    def remove_unused_log(self) -> None:
+        """Removes the files that wait to become segments. The log makes its next one when it needs it."""
     def live_log_bytes(self) -> int:
         """Bytes in all live log segments."""
     def value_log(self) -> ValueLogHandle:

@@ -17,6 +17,7 @@ from .guard cimport guard_poll, guard_synchronize
 from .limits cimport TIMESTAMP_LOGICAL_BITS
 from .log cimport (log_bytes, log_current_segment, log_durable_lsn, log_end_lsn, log_prepare, log_release,
                    log_wait_durable)
+from .log_segments cimport SegmentPool, segment_free, segments_lock, segments_unlink, segments_unlock
 from .memtable cimport Memtable, MemtableHandle, memtable_retain
 from .platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_wait_ms, full_fence, load_u32,
                         load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64, sub_u32)
@@ -466,6 +467,28 @@ cdef class EngineControl:
         cdef int status
         with nogil:
             status = log_release(engine.log, segment)
+        if status < 0:
+            raise_status(status)
+
+    def remove_unused_log(self):
+        """Removes the files that wait to become segments. The log makes its next one when it needs it."""
+        cdef Engine engine = self.engine
+        cdef SegmentPool *pool = &engine.log.pool
+        cdef uint64_t number
+        cdef int status = 0
+        with nogil:
+            mutex_lock(&engine.commit_mutex)                # a follower relies on the segment that it has reserved
+            segments_lock(pool)
+            while pool.spare_count and status == 0:
+                pool.spare_count -= 1
+                status = segments_unlink(pool, pool.spares[pool.spare_count])
+            if pool.prepared != NULL and status == 0:
+                number = pool.prepared.number
+                segment_free(pool.prepared)
+                pool.prepared = NULL
+                status = segments_unlink(pool, number)
+            segments_unlock(pool)
+            mutex_unlock(&engine.commit_mutex)
         if status < 0:
             raise_status(status)
 
