@@ -57,6 +57,9 @@ class Service(Protocol):
     def due(self) -> float:
         """The time before which it has nothing to do, unless something happens."""
 
+    def alarm(self) -> float:
+        """The time at which it needs a pass, even between two ticks."""
+
     def work(self) -> None:
         """In each pass, before the replicas take their turns: what it appends to their logs is sent at once."""
 
@@ -245,6 +248,8 @@ class Node:
                 self._service.turn(time.monotonic())
             passes = 0 if is_due else passes + 1             # under load it is cheaper to tick than to ask
             wakes_at = max(next_tick, self._due(next_tick - TICK_S)) if passes < IDLE_PASSES else next_tick
+            if self._service:
+                wakes_at = min(wakes_at, self._service.alarm())
 
     def _due(self, ticked: float) -> float:
         """When the next tick is needed."""

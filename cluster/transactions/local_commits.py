@@ -1,66 +1,157 @@
 """Commits that need no coordinator: they write one group, which this node leads, and read nothing else but the root.
 
+    statements --> the group's queue --> one tick --> validated and appended together --> a majority --> answers
+                          ^                                                                   |
+                          '---------------------- the next batch -----------------------------'
+
+A round of consensus costs as much as dozens of statements. So under load a group has one batch on its way, and the next
+grows meanwhile. Rounds that take longer than they can have queued for a processor or a disk, and fewer of them relieve
+that: the next batch waits once more as long as the last has queued.
+
 Such a commit leaves no outcome behind, which saves a row and its later removal. So if the group's term ends first,
 only the transaction's own rows can tell what became of it.
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from math import inf
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.agent import Agent
-from phantomdb.cluster.transactions.leadership import Leadership
-from phantomdb.cluster.transactions.tasks import Future
+from phantomdb.cluster.transactions.tasks import Future, Work
+from phantomdb.core._ext.spread.placer import SmallCommit
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.storage.spread.router import NotNow, Work
+from phantomdb.core.storage.spread.router import NeedsTick, NotNow
 
-Done = Callable[[PhantomError | None], object]               # CommitUnknown, or None: it is committed
-Commit = tuple[Work, Done]
+Done = Callable[[PhantomError | None], object]               # None: it is committed; CommitUnknown: it may be
+_Waiting = tuple[SmallCommit, int, bool, Done]               # with the root's term in which it ran, and `needs_tick`
+FEW = 4                              # commits in a batch that the next does not wait for
+LINGER_MIN_S, LINGER_MAX_S = 0.001, 0.05
+QUICKEST_GROWTH = 1.01               # in each round, so that a lasting change of the network or the disks is learned
 
 
-async def commit_locally(agent: Agent, commits: Sequence[Commit], term: int) -> list[Commit]:
-    """Begins the commits that it can, and returns the others, of which nothing is done. `term`: the root's, in which
-    the transactions ran."""
-    ticks, leaderships = agent.ticks, agent.leaderships.by_group
-    if ticks.newest.ts < max(work.snapshot for work, _ in commits) and agent.clock.is_running:
-        with suppress(NotLeader):
-            await ticks.take()
-    tick, root = ticks.newest, agent.host.replicas[ROOT].store.engine
-    begun: dict[Leadership, list[Done]] = {}
-    others = []
-    for work, done in commits:
-        group, parts = work.written[0], work.parts
-        leadership = leaderships.get(group)
-        if (leadership is None or group == ROOT or work.holder or len(parts) > 1 + (ROOT in parts) or tick.term > term
-                or (leadership not in begun and not _adopt(leadership, tick.ts))):
-            others.append((work, done))
-            continue
-        dones = begun.setdefault(leadership, [])
+class _Queue:
+    def __init__(self) -> None:
+        self.waiting: deque[_Waiting] = deque()
+        self.is_served = False
+        self._quickest_s = inf                               # of its recent rounds
+
+    def queued_s(self, round_s: float) -> float:
+        """Notes the time of a round, and returns how much of it was avoidable."""
+        self._quickest_s = min(round_s, self._quickest_s * QUICKEST_GROWTH)
+        return round_s - self._quickest_s
+
+
+class LocalCommits:
+    """`submit` has the node's loop begin a coroutine."""
+
+    def __init__(self, agent: Agent, submit: Callable[[Work[None]], object]) -> None:
+        self._ticks, self._leaderships, self._submit = agent.ticks, agent.leaderships.by_group, submit
+        self._root, self._tasks = agent.host.replicas[ROOT], agent.tasks
+        self._lingering: Future[None] | None = None          # groups end it together, and so share ticks and frames
+        self._queues: dict[int, _Queue] = {}
+        self._unserved: list[int] = []
+
+    # ---- for one other thread --------------------------------------------------------------------
+
+    def add(self, commit: SmallCommit, done: Done, needs_tick: bool) -> bool:
+        """The node's loop calls `done`, at the latest after hand_over(). `needs_tick`: the transaction has run without
+        one. False: this node does not lead the group."""
+        group = commit.group
+        if group not in self._leaderships:
+            return False
+        queue = self._queues.get(group) or self._queues.setdefault(group, _Queue())
+        queue.waiting.append((commit, self._root.raft.term, needs_tick, done))
+        if not queue.is_served:
+            queue.is_served = True
+            self._unserved.append(group)
+        return True
+
+    def hand_over(self) -> None:
+        while self._unserved:
+            self._submit(self._serve(self._unserved.pop()))
+
+    # ---- for the node's loop ---------------------------------------------------------------------
+
+    async def _serve(self, group: int) -> None:
+        queue = self._queues[group]
+        waiting = queue.waiting
         try:
-            leadership.ready.value.commit(parts[group], 0, None, (root, parts[ROOT]) if ROOT in parts else None)
-            dones.append(done)
-        except (NotNow, NotLeader, RetryableConflict):       # the coordinator knows which of these are worth a wait
-            others.append((work, done))
-        except PhantomError as error:
-            done(CommitUnknown(f"the commit may take effect yet, or not at all: {error}"))
-    for leadership, dones in begun.items():
-        if dones:
-            leadership.replica.requests += len(dones)
-            leadership.committed(leadership.ready.value.last).then(partial(_answer, dones))
-    return others
+            while waiting:
+                await self._round(group, queue)
+        finally:
+            queue.is_served = False
+        if waiting and not queue.is_served:                  # add() came in between
+            queue.is_served = True
+            self._submit(self._serve(group))
+
+    async def _round(self, group: int, queue: _Queue) -> None:
+        tasks, batch = self._tasks, deque([queue.waiting.popleft() for _ in range(len(queue.waiting))])
+        began, count = tasks.now(), len(batch)
+        if (majority := await self._begin(group, batch)) is None:
+            return
+        if count <= FEW:
+            majority.then(lambda _: majority.error or queue.queued_s(tasks.now() - began))
+            return
+        with suppress(PhantomError):
+            await majority
+            if (queued_s := queue.queued_s(tasks.now() - began)) >= LINGER_MIN_S:
+                if self._lingering is None or self._lingering.is_done:
+                    self._lingering = tasks.sleep(min(queued_s, LINGER_MAX_S), is_exact=True)
+                await self._lingering
+
+    async def _begin(self, group: int, batch: deque[_Waiting]) -> Future[None] | None:
+        """Returns the majority of the last commit, if it has appended any."""
+        needs_tick, majority = any(needs_tick for _, _, needs_tick, _ in batch), None
+        try:
+            while batch:
+                if needs_tick:
+                    await self._ticks.take(needs_room=True)
+                majority, needs_tick = self._append(group, batch) or majority, True
+        except PhantomError:
+            for _, _, _, done in batch:
+                done(NotLeader())
+        return majority
+
+    def _append(self, group: int, batch: deque[_Waiting]) -> Future[None] | None:
+        """Takes commits from the batch until the tick's room is full. Returns their majority, if there are any."""
+        leadership, tick = self._leaderships.get(group), self._ticks.newest
+        if leadership is None or leadership.is_over or not leadership.ready.is_done or leadership.ready.error:
+            raise NotLeader
+        participant, root = leadership.ready.value, self._root.store.engine
+        participant.adopt(tick.ts)
+        begun: list[Done] = []
+        stamp = 0
+        while batch:
+            commit, term, _, done = batch[0]
+            try:
+                if tick.term > term:
+                    raise NotLeader
+                stamp = participant.commit_small(commit, root)
+                begun.append(done)
+            except NeedsTick:
+                break
+            except (NotNow, NotLeader, RetryableConflict):   # a coordinator knows which of these are worth a wait
+                done(RetryableConflict())
+            except PhantomError as error:
+                done(_unknown(error))
+            batch.popleft()
+        if not begun:
+            return None
+        leadership.replica.requests += len(begun)
+        majority = leadership.committed(stamp)
+        majority.then(partial(self._answer, begun, stamp))
+        return majority
+
+    def _answer(self, begun: list[Done], stamp: int, majority: Future[None]) -> None:
+        if majority.error is None:
+            self._ticks.advance(stamp)                       # a client's next statement may run before its tick
+        for done in begun:
+            done(None if majority.error is None else _unknown(majority.error))
 
 
-def _adopt(leadership: Leadership, tick_ts: int) -> bool:
-    """False: it takes no commits now."""
-    if leadership.is_over or not leadership.ready.is_done or leadership.ready.error:
-        return False
-    leadership.ready.value.adopt(tick_ts)
-    return True
-
-
-def _answer(dones: list[Done], majority: Future[None]) -> None:
-    for done in dones:
-        done(None if majority.error is None else
-             CommitUnknown(f"the commit may take effect yet, or not at all: {majority.error}"))
+def _unknown(error: Exception) -> CommitUnknown:
+    return CommitUnknown(f"the commit may take effect yet, or not at all: {error}")

@@ -15,7 +15,8 @@ from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.core import stopping
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, NotLeader, RetryableConflict
 from phantomdb.core.storage.spread import routing
-from phantomdb.core.storage.spread.router import NotNow, TreesMoved, Work, WouldBlock
+from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.storage.spread.router import NOT_HERE, TreesMoved, Work, WouldBlock
 from phantomdb.core.storage.store import LocalStore
 
 T = TypeVar("T")
@@ -55,22 +56,19 @@ class ClusterRouter:
                 self._transactions.catch_up()
         return self._ticks.now
 
-    def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
-        if len(requests) == 1 and (answer := self._read_here(*requests[0])) is not None:
-            return [answer]
-        return self._wait(self._coordinator.read(requests))
-
-    def _read_here(self, group: int, request: bytes) -> bytes | None:
-        """In the calling thread, if this node leads the group and nothing has to be waited for."""
+    def led(self, group: int) -> Participant | None:
         leadership = self._leaderships.get(group)
         if leadership is None or not leadership.ready.is_done or leadership.ready.error:
             return None
         leadership.replica.requests += 1
         replica = leadership.replica.store.replica
-        try:
-            return leadership.ready.value.read(request, True) if replica and replica.strict_ts() else None
-        except (NotNow, NotLeader, DatabaseClosed):
-            return None
+        return leadership.ready.value if replica and replica.strict_ts() else None
+
+    def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
+        if len(requests) == 1 and (participant := self.led(requests[0][0])):
+            with suppress(*NOT_HERE):
+                return [participant.read(requests[0][1], True)]
+        return self._wait(self._coordinator.read(requests))
 
     def watch(self, after: int, changed: threading.Event) -> None:
         self._transactions.submit(self._transactions.agent.watching.watch(after, changed))
@@ -102,10 +100,14 @@ class ClusterRouter:
             raise CommitUnknown("the statement was stopped before its commit had an outcome; it may take effect yet, "
                                 "or not at all") from None
 
-    async def committing(self, work: Work) -> int:
-        """commit() for Transactions.submit(), of work without pieces. Its snapshot should stay open meanwhile."""
+    async def committing(self, work: Work, needs_tick: bool) -> int:
+        """commit() for Transactions.submit(), of work without pieces. Its snapshot should stay open meanwhile.
+        `needs_tick`: it has run without one."""
+        attempt = self._coordinator.begin(work, self._root.raft.term)
+        if needs_tick:
+            await self._ticks.take()
         try:
-            return await self._coordinator.commit(self._coordinator.begin(work, self._root.raft.term))
+            return await self._coordinator.commit(attempt)
         except Moved:
             self._groups.refresh()
             raise RetryableConflict("a group was split while the transaction committed; run it again") from None

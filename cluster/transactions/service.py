@@ -216,6 +216,9 @@ class Transactions:
     def due(self) -> float:
         return 0.0 if self.agent.requests.is_waiting else self.agent.tasks.due()
 
+    def alarm(self) -> float:
+        return self.agent.tasks.alarm()
+
     def work(self) -> None:
         submitted, tasks = self._submitted, self.agent.tasks
         self._is_awake = False                               # first: work that comes later wakes the loop again

@@ -80,6 +80,7 @@ class Tasks:
         self.now = clock
         self._ready: deque[_Task[Any]] = deque()
         self._timers: list[tuple[float, int, Future[None]]] = []
+        self._alarms: list[float] = []                       # the ends of exact sleeps; a heap
         self._numbers = count()
         self._is_closed = False
 
@@ -92,9 +93,13 @@ class Tasks:
             self._ready.append(task)
         return task
 
-    def sleep(self, seconds: float) -> Future[None]:
+    def sleep(self, seconds: float, *, is_exact: bool = False) -> Future[None]:
+        """`is_exact`: the host wakes for it, even between two ticks."""
         future: Future[None] = Future()
-        heappush(self._timers, (self.now() + seconds, next(self._numbers), future))
+        until = self.now() + seconds
+        heappush(self._timers, (until, next(self._numbers), future))
+        if is_exact:
+            heappush(self._alarms, until)
         return future
 
     def within(self, seconds: float, future: Future[T]) -> Future[bool]:
@@ -108,6 +113,10 @@ class Tasks:
         """When the next sleep ends."""
         return self._timers[0][0] if self._timers else float("inf")
 
+    def alarm(self) -> float:
+        """When the next exact sleep ends."""
+        return self._alarms[0] if self._alarms else float("inf")
+
     def run(self) -> None:
         """Run all that can go on, until all wait."""
         timers, ready = self._timers, self._ready
@@ -115,6 +124,8 @@ class Tasks:
             now = self.now()
             while timers and timers[0][0] <= now:
                 heappop(timers)[2].set(None)
+            while self._alarms and self._alarms[0] <= now:
+                heappop(self._alarms)
         while ready:
             task = ready.popleft()
             try:
@@ -130,3 +141,4 @@ class Tasks:
         while self._ready:
             self._ready.popleft().work.close()
         self._timers.clear()
+        self._alarms.clear()

@@ -108,6 +108,9 @@ class LocalGroups:
     def now(self) -> int:
         return self._now
 
+    def led(self, _group: int) -> None:
+        """All groups count as those of other nodes."""
+
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
         self.requests["trip"] += 1
         return [self._ask("read", group, partial(Participant.read, request=request, may_block=True))

@@ -15,9 +15,6 @@ def writes_of(core: TransactionCore) -> bytes | None:
 def unsettled_keys_of(core: TransactionCore) -> bytes | None:
     """The writes that the transaction has not claimed, without their values; None if some have spilled to disk."""
 
-def keys_of(core: TransactionCore) -> bytes:
-    """The writes that the transaction has in memory, without their values."""
-
 def state_of(core: TransactionCore) -> tuple[int, bool, bool, bool, bool]:
     """(its number if it takes claims, else 0; whether it has some in this engine; whether it claims all its reads;
     whether its writes are validated; whether it began while this engine took commits)"""

@@ -129,11 +129,6 @@ def unsettled_keys_of(TransactionCore core not None):
     return without_values(core.writes.payload + start, core.writes.payload_size - start)
 
 
-def keys_of(TransactionCore core not None):
-    """The writes that the transaction has in memory, without their values."""
-    return without_values(core.writes.payload, core.writes.payload_size)
-
-
 def state_of(TransactionCore core not None):
     """(its number if it takes claims, else 0; whether it has some in this engine; whether it claims all its reads;
     whether its writes are validated; whether it began while this engine took commits)"""

@@ -44,6 +44,8 @@ class LeadingEngine:
         """Makes sure that these keys and ranges get no more versions at or below `snapshot`. MustWait: they may."""
     def get(self, keys: bytes, snapshot: int, may_block: bool) -> bytes:
         """A batch of the rows that these keys have at `snapshot`; 0: in the newest entry, with a majority or not."""
+    def row(self, key: bytes, slot: int, snapshot: int) -> bytes | None:
+        """close_past() and get() of one key: its value, or None. It may block."""
     def page(self, start: bytes, stop: bytes, is_reverse: bool, snapshot: int, trees: int, rows_max: int,
              bytes_max: int) -> tuple[bytes, bytes | None]:
         """(a batch of the first rows of [start, stop) at `snapshot`, as for get(); its last key, or None if no row
@@ -62,7 +64,7 @@ class LeadingEngine:
     def append(self, entry: bytes, above: int, may_block: bool, checks: Checks | None = None, *,
                is_stamped: bool = False, fence: Checks | None = None, root: Engine | None = None,
                root_checks: Checks | None = None, holding: Holding | None = None, claimed: Checks | None = None,
-               prepares: bool = False, finishes: bool = False, ends_claims: bool = True) -> int:
+               prepares: bool = False, finishes: bool = False, ends_claims: bool = True, wakes: bool = True) -> int:
         """Appends an entry with a stamp above `above`, and returns that. It does not wait for a majority.
 
         checks       are validated first; or with claims, these must still be here, and end if `ends_claims`
@@ -70,4 +72,5 @@ class LeadingEngine:
         root_checks  reads that are validated in the engine `root`
         is_stamped   the stamp replaces the first eight bytes of the first value
         holding      also takes `claimed`; readers wait for it if `prepares`, and it ends if `finishes`
+        wakes        False: the caller sees to it that consensus sends the entry
         """

@@ -14,7 +14,7 @@ from libc.string cimport memcpy, memset
 from posix.unistd cimport write
 
 from ..storage.batch cimport Operation, operation_get, operation_size, varint_put
-from ..storage.block cimport KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
+from ..storage.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from ..storage.claims cimport Claims, claims_add, claims_check, claims_cover, claims_holder, claims_new
 from ..storage.cursor cimport VersionRef
 from ..storage.engine cimport DURABILITY_COMMIT, Engine
@@ -337,6 +337,20 @@ cdef class LeadingEngine:
             buffer_free(&out)
             engine.close_snapshot(snapshot)
 
+    def row(self, bytes key not None, uint32_t slot, uint64_t snapshot):
+        """close_past() and get() of one key: its value, or None."""
+        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef bytes batch = take_bytes(&out, add_operation(&out, KIND_DELETE, slot, key, len(key), NULL, 0))
+        cdef const char *p
+        cdef Operation found
+        self.close_past(batch, snapshot)
+        batch = self.get(batch, snapshot, True)
+        if not batch:
+            return None
+        p = batch
+        operation_get(p, p + len(batch), &found)
+        return found.value[:found.value_size]
+
     cdef int add_row(self, const Operation *key, uint64_t snapshot, bint may_block, Buffer *out) except -1:
         cdef Engine engine = self.engine
         cdef uint64_t hash_value = key_hash(key.key, key.key_size)
@@ -548,7 +562,7 @@ cdef class LeadingEngine:
 
     def append(self, bytes entry not None, uint64_t above, bint may_block, Checks checks=None, *, bint is_stamped=False,
                Checks fence=None, Engine root=None, Checks root_checks=None, Holding holding=None, Checks claimed=None,
-               bint prepares=False, bint finishes=False, bint ends_claims=True):
+               bint prepares=False, bint finishes=False, bint ends_claims=True, bint wakes=True):
         """Appends an entry with a stamp above `above`, and returns that; see the stub."""
         cdef Engine engine = self.engine
         cdef bint has_values = has_large_values(engine, entry)
@@ -601,7 +615,7 @@ cdef class LeadingEngine:
             error_detail().offset = <uint64_t> NO_OFFSET    # there is nobody to wait for
         checked(status)
         if engine.quorum != NULL:
-            if engine.quorum.wake_fd >= 0 and add_u32(&engine.quorum.is_awake, 1) == 0:
+            if wakes and engine.quorum.wake_fd >= 0 and add_u32(&engine.quorum.is_awake, 1) == 0:
                 write(engine.quorum.wake_fd, &one, sizeof(one))
         elif engine.durability == DURABILITY_COMMIT:
             with nogil:

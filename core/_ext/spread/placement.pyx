@@ -18,11 +18,10 @@ from ..storage.block cimport KIND_RANGE_DELETE
 from ..storage.hashing cimport key_hash, slot_of_hash
 from ..storage.spread cimport AREA_BYTES, PLACED_PREFIX, SLOTS_PER_TREE, TABLES_PREFIX, TREE_COUNT, id_of
 from ..storage.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, fail, raise_status
-from ..values.key_tuple cimport KEY_NULL_FIRST, KEY_NULL_LAST, KeyColumn, key_read
+from ..values.key_tuple cimport KEY_NULL_FIRST, KEY_NULL_LAST, key_read
 from ..values.scalars cimport VALUE_ANY, VALUE_BOOL, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 
 cdef enum:
-    MAX_COLUMNS = 128
     STACK_BYTES = 256
     IN_ROOT = TREE_COUNT             # beside the numbers of the groups
     DESCENDING = 1                   # flags of a column
@@ -37,9 +36,6 @@ cdef inline int checked(int status) except -1:
 @cython.final
 cdef class Rule:
     """The rule of one table or index. CorruptionError: `data` is none."""
-    cdef KeyColumn columns[MAX_COLUMNS]
-    cdef uint32_t hashed[MAX_COLUMNS]        # positions of columns, in the order of hashing
-    cdef uint32_t count, hashed_count
 
     def __cinit__(self, bytes data not None):
         cdef list places = [place for place in data[2::3] if place]

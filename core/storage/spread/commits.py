@@ -4,7 +4,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from phantomdb.core._ext.spread.batches import (
-    SortedWrites, encode, encode_range, keys_of, reads_of, select, spans, state_of, unsettled_keys_of, writes_of,
+    SortedWrites, encode, encode_range, reads_of, select, spans, state_of, unsettled_keys_of, writes_of,
 )
 from phantomdb.core._ext.spread.placement import Rule, divide
 from phantomdb.core._ext.storage.transaction import TransactionCore
@@ -92,10 +92,6 @@ class Coordinated:
         any more which of the transaction's later writes are for groups."""
         return (self._began_here and self._core.routed is None and work.pieces is None and work.parts.keys() <= {ROOT}
                 and not (self._changed and self.holder))
-
-    def written_tree(self) -> int:
-        shares = self._division.writes(keys_of(self._core))
-        return -1 if ROOT in shares or not shares else shares[min(shares)][1].bit_length() - 1
 
     def statement(self) -> Iterator[Work]:
         """What the end of a statement at "read committed" claims."""

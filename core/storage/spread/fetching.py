@@ -17,12 +17,13 @@ from typing import Literal, TypeVar
 
 from phantomdb.core._ext.spread.batches import decode, encode
 from phantomdb.core._ext.spread.placement import divide
+from phantomdb.core._ext.spread.placer import Placer
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.spread.messages import (
     Read, decode_many, encode_many, encode_request,
 )
 from phantomdb.core.storage.spread.pages import Pages, groups_of, page_request
-from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, Router, again
+from phantomdb.core.storage.spread.router import ALL_TREES, NOT_HERE, ROOT, SLOTS_PER_TREE, Router, again
 from phantomdb.core.storage.spread.rules import AREA_BYTES, IN_ROOT, TABLES, Rules, id_of
 
 T = TypeVar("T")
@@ -55,8 +56,8 @@ class _Table:
 class Fetching(threading.local):
     """Each thread has its own state. All keys are internal keys, and snapshots are even."""
 
-    def __init__(self, router: Router, rules: Rules, large: dict[bytes, tuple[int, float]]) -> None:
-        self._router, self._rules = router, rules
+    def __init__(self, router: Router, rules: Rules, placer: Placer, large: dict[bytes, tuple[int, float]]) -> None:
+        self._router, self._rules, self._placer = router, rules, placer
         self._large = large                                  # of all threads: table -> (more rows than this, until)
         self._wanted: tuple[list[bytes], list[Range]] | None = None          # in a rehearsal
         self._forget(0)
@@ -81,8 +82,14 @@ class Fetching(threading.local):
         """The key's value; False: it lies in the root."""
         if self._snapshot == snapshot and key in self._rows:
             return self._rows[key]
-        if key[:1] == TABLES and self._rules.of(id_of(key), snapshot) is None:
+        router, slot = self._router, self._placer.slot_of(key, snapshot)
+        if not (slot and (owners := router.owners())):
             return False
+        if participant := router.led(owners[slot // SLOTS_PER_TREE]):
+            try:
+                return participant.row(key, slot, snapshot)
+            except NOT_HERE:
+                pass
         self._use(snapshot)
         if self._is_whole(key):
             return self._rows.get(key)
@@ -192,13 +199,15 @@ class Fetching(threading.local):
         return (table := self._tables.get(key[:AREA_BYTES])) is not None and table.keys is not None
 
     def _note_trip(self, key: bytes, groups: Iterable[int]) -> None:
-        """It waits until all groups have been asked anyway, so that none can fail a statement that needs others."""
+        """It waits until all groups have been asked anyway, so that none can fail a statement that needs others. Those
+        that this node leads take no trip."""
         area = key[:AREA_BYTES]
         if (table := self._tables.get(area)) is None:
             table = self._tables[area] = _Table()
         table.trips += 1
         table.groups.update(groups)
-        if table.trips >= table.next_try and area[:1] == TABLES and table.groups >= set(self._router.owners()):
+        if table.trips >= table.next_try and area[:1] == TABLES and all(
+                map(self._router.led, set(self._router.owners()) - table.groups)):
             table.next_try, most = 4 * table.trips, ROWS_PER_TRIP * table.trips
             more_than, until = self._large.get(area, (0, 0.0))
             if more_than < most or until < time.monotonic():

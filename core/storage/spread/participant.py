@@ -17,6 +17,7 @@ import msgspec
 
 from phantomdb.core._ext.spread.batches import decode, encode, encode_range, spans
 from phantomdb.core._ext.spread.leading import Checks, Holding, LeadingEngine
+from phantomdb.core._ext.spread.placer import SmallCommit
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict
@@ -132,6 +133,14 @@ class Participant:
             raise WouldBlock
         leading.close_past(batch, snapshot)
         return encode_page(*leading.page(start, stop, kind == Read.PAGE_BACKWARDS, snapshot, trees, number, PAGE_BYTES))
+
+    def row(self, key: bytes, slot: int, snapshot: int) -> bytes | None:
+        """read() of one key, for a thread of this node. It may block."""
+        value = self._leading.row(key, slot, snapshot)
+        if not self.trees >> slot // SLOTS_PER_TREE & 1:     # only now: a split may drop the tree meanwhile
+            raise TreesMoved
+        self._term.require()
+        return value
 
     def _read_many(self, requests: list[bytes], may_block: bool) -> bytes:
         if len(requests) > QUICK_REQUESTS and not may_block:
@@ -267,6 +276,13 @@ class Participant:
                                      holding=None if staged is None else staged.holding)
         self._holdings.pop(part.holder, None)
         return stamp
+
+    def commit_small(self, commit: SmallCommit, root: Engine) -> int:
+        """commit() of a transaction of this node that is prepared nowhere. It does not block, and does not wake
+        consensus: its loop is the caller."""
+        self._require_trees(commit.trees)
+        return self._leading.append(commit.writes, commit.snapshot, False, commit.checks, root=root,
+                                    root_checks=commit.root_checks, wakes=False)
 
     def resolve(self, transaction: bytes, above: int, may_block: bool = False) -> tuple[int, int]:
         """At the anchor: (the commit timestamp, or 0; the stamp to wait for before anybody is told). After 0 no commit

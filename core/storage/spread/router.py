@@ -3,12 +3,15 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.spread.state import STATUSES
 from phantomdb.core._ext.storage.status import register_exception
-from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors import DatabaseClosed, NotLeader, RetryableConflict
+
+if TYPE_CHECKING:
+    from phantomdb.core.storage.spread.participant import Participant
 
 T = TypeVar("T")
 ROOT: Final = -1                     # beside the groups, each of which has the number of its first tree
@@ -46,6 +49,9 @@ class Router(Protocol):
         """A timestamp for a snapshot that begins: this node's replica of the root is complete up to it, and it is not
         older than this thread's last commit or conflict. The engine takes its visible timestamp if that is newer. It is
         called for each snapshot, unless this node leads the root and nothing is spread."""
+
+    def led(self, group: int) -> Participant | None:
+        """The group's Participant, if this node leads it under its lease. The caller is about to read it."""
 
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
         """What Participant.read() answers to each (group or ROOT, request) at its leader, under its lease. All are
@@ -90,6 +96,9 @@ class TreesMoved(NotNow):
 
 class ClaimsLost(NotNow):
     """The transaction's claims have ended with their leader's term."""
+
+
+NOT_HERE: Final = NotNow, NotLeader, DatabaseClosed          # after these, a read of Router.led() is sent to the leader
 
 
 def again(work: Callable[[], T]) -> T:

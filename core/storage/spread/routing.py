@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Literal
 
 from phantomdb.core._ext.spread.batches import encode, encode_range, loaded
+from phantomdb.core._ext.spread.placer import Placer, SmallCommit
 from phantomdb.core._ext.spread.state import leads, note_conflict, set_routing
 from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.errors import RetryableConflict
@@ -45,7 +46,8 @@ class Routing:
         self.rules = Rules(store.engine)
         self.piece_bytes = store.transaction_bytes // PIECES
         self._engine = store.engine
-        self.fetching = Fetching(router, self.rules, {})
+        self._placer = Placer(store.engine, self.rules)
+        self.fetching = Fetching(router, self.rules, self._placer, {})
         store.engine.installer = weakref.WeakMethod(self._commit_large)
 
     def present(self) -> int:
@@ -99,7 +101,11 @@ class Routing:
         return Coordinated(core, self.rules, self.router.owners(), self.piece_bytes)
 
     def written_tree(self, core: TransactionCore) -> int:
-        return self._coordinated(core).written_tree()
+        return self._placer.written_tree(core) if self.router.owners() else -1
+
+    def small_commit(self, core: TransactionCore) -> SmallCommit | None:
+        """For Participant.commit_small(); None: the transaction needs work_of()."""
+        return self._placer.small_commit(core, self.router.owners())
 
     def work_of(self, core: TransactionCore) -> Work:
         """What Router.commit() would get, for a caller that commits without waiting."""

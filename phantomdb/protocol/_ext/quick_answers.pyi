@@ -21,6 +21,7 @@ class QuickAnswers:
     is_sealed           the connection is encrypted, so other code reads and writes the socket
     calls               other calls that return at once, by name
     strict_ts           of a cluster node: returns 0 while its data may be stale
+    needs_only_tick     says whether an early statement may run all the same; None: none may
     generation_checked  the gate's `generation` when the client's access was last checked
     handle              the socket's descriptor; -1 when it is closed
 
@@ -39,6 +40,7 @@ class QuickAnswers:
     handle: int
     calls: dict[str, _Call]
     strict_ts: Callable[[], int] | None
+    needs_only_tick: Callable[[], bool] | None
     def __init__(self, frames: Frames, codec: Codec, handle: int, mutex: Lock, unsent: bytearray, waiting: Sized,
                  put: Callable[[bytes], object], keys: _Keys) -> None:
         """`mutex` guards the other arguments: the bytes not yet sent, the calls that wait, and the function that queues
@@ -47,10 +49,10 @@ class QuickAnswers:
     def may_answer(self) -> bool:
         """Under the mutex: whether the next call may be answered here, if it is known. False while output is unsent."""
     def learn(self, number: int, classes: tuple[type, ...] | None, read: Callable[..., Any] | None, version: bytes,
-              tag: str, other: _Call) -> None:
+              tag: str, other: _Call, is_early: bool = False) -> None:
         """Registers a statement for parameters of these classes (None: any). `read` runs a query outside of
         transactions: it takes (None, parameters, version) and returns a list of rows, or anything else if it cannot.
-        `other`: the call for all other cases."""
+        `other`: the call for all other cases. `is_early`: it may run on stale data, since its commit finds that out."""
     def forget(self) -> None:
         """Forgets all statements."""
     def serve(self) -> int | None:
@@ -59,6 +61,6 @@ class QuickAnswers:
         everything needs the general path. OSError; CorruptionError, LimitExceeded."""
     def finish(self, message: bytes) -> bool:
         """From any thread: sends the answer to the running call. False: the general path must send it."""
-    def answer_message(self, message: bytes) -> bytes | None:
+    def answer_message(self, message: bytes, has_tick: bool = False) -> bytes | None:
         """The answer to a message, when other code owns the socket. Empty: it comes later. None: the message needs the
-        general path."""
+        general path. `has_tick`: the node's data is not stale for this message."""

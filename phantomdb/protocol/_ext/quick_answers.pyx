@@ -39,6 +39,7 @@ cdef class _Statement:
     cdef object other
     cdef bytes version
     cdef str tag
+    cdef bint is_early
 
 
 cdef class QuickAnswers:
@@ -48,8 +49,10 @@ cdef class QuickAnswers:
         self.handle, self.mutex, self.unsent, self.waiting, self.put = handle, mutex, unsent, waiting, put
         self.keys, self.generation_checked = keys, keys.generation
 
-    def learn(self, int number, tuple classes, read, bytes version not None, str tag not None, other not None):
+    def learn(self, int number, tuple classes, read, bytes version not None, str tag not None, other not None,
+              bint is_early=False):
         cdef _Statement statement = _Statement.__new__(_Statement)
+        statement.is_early = is_early
         statement.read, statement.version, statement.tag, statement.other = read, version, tag, other
         if len(self.statements) == STATEMENTS_MAX:
             self.statements.clear()
@@ -65,7 +68,10 @@ cdef class QuickAnswers:
     cdef bint is_free(self) except -1:
         """Under the mutex: whether the next call may be answered here."""
         return (self.is_ready and not self.is_busy and not self.unsent
-                and self.generation_checked == self.keys.generation and (self.strict_ts is None or self.strict_ts()))
+                and self.generation_checked == self.keys.generation)
+
+    cdef bint is_current(self) except -1:
+        return self.strict_ts is None or self.strict_ts()
 
     def serve(self):
         cdef char storage[STACK_BYTES]
@@ -81,7 +87,7 @@ cdef class QuickAnswers:
             if count == 0:
                 return 0
             while self.next(&frame):
-                if not self.answer(&frame, &out):
+                if not self.answer(&frame, self.is_current(), &out):
                     self.frames.at = frame.start
                     break
                 if out.size >= ANSWERS_BYTES or not self.is_free():
@@ -119,7 +125,7 @@ cdef class QuickAnswers:
             self.put(PyBytes_FromStringAndSize(data + sent, size - sent))
         return 0
 
-    def answer_message(self, bytes message not None):
+    def answer_message(self, bytes message not None, bint has_tick=False):
         """The answer to a message. Empty: it comes later. None: the message needs the general path."""
         cdef char storage[STACK_BYTES]
         cdef Buffer out
@@ -128,7 +134,7 @@ cdef class QuickAnswers:
         frame.start, frame.body, frame.size, frame.is_command = 0, PyBytes_AS_STRING(message), len(message), False
         buffer_init(&out, storage, STACK_BYTES)
         try:
-            if not self.answer(&frame, &out):
+            if not self.answer(&frame, has_tick or self.is_current(), &out):
                 return None
             if out.size == 0:
                 return b""
@@ -137,13 +143,13 @@ cdef class QuickAnswers:
         finally:
             buffer_free(&out)
 
-    cdef bint answer(self, const Frame *frame, Buffer *out) except -1:
+    cdef bint answer(self, const Frame *frame, bint is_current, Buffer *out) except -1:
         """False: the call needs the general path, and `out` is unchanged."""
         cdef const char *p = frame.body
         cdef const char *end = frame.body + frame.size
         cdef Py_ssize_t count
         cdef bint is_run, is_answered
-        if frame.is_command or frame.size > CALL_BYTES_MAX:
+        if frame.is_command or frame.size > CALL_BYTES_MAX or not (is_current or self.needs_only_tick is not None):
             return False
         try:
             count = take_list(&p, end)
@@ -156,18 +162,19 @@ cdef class QuickAnswers:
                 name, arguments = self.codec.take(&p, end, 1), self.codec.take(&p, end, 1)
             else:
                 name = self.codec.take(&p, end, 1)
-                call = self.calls.get(name) if type(name) is str else None
+                call = self.calls.get(name) if is_current and type(name) is str else None
                 if call is None:
                     return False
                 arguments = [self.codec.take(&p, end, 1) for _ in range(count - 2)]
         except Exception:                                    # the general path will meet it again and report it
             return False
-        is_answered = p == end and (self.run(number, name, arguments, frame.size, out) if is_run else
+        is_answered = p == end and (self.run(number, name, arguments, frame.size, is_current, out) if is_run else
                                     self.answer_by(call, (number, *arguments), out))
         self.count += is_answered
         return is_answered
 
-    cdef bint run(self, object number, object name, object parameters, size_t size, Buffer *out) except -1:
+    cdef bint run(self, object number, object name, object parameters, size_t size, bint is_current,
+                  Buffer *out) except -1:
         """As answer(), for the call "run" of `size` bytes."""
         cdef size_t before = out.size
         cdef _Statement statement
@@ -178,6 +185,8 @@ cdef class QuickAnswers:
             statement = self.statements.get((name, *map(type, <list> parameters)))
             if statement is None:
                 return False
+        if not is_current and (not statement.is_early or self.is_inside or self.state or not self.needs_only_tick()):
+            return False
         if statement.read is None or self.is_inside:
             return size <= CHANGE_BYTES_MAX and self.answer_by(statement.other, (number, parameters), out)
         try:

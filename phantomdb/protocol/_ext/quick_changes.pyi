@@ -30,3 +30,6 @@ class QuickChanges:
     def begin(self, number: Any, transaction: TransactionCore, answer: tuple[Any, ...]) -> bool | None:
         """Commits this transaction for a call, as a call of QuickAnswers; `answer`: the items after the call's number.
         None: the transaction is rolled back."""
+    def prepare(self, number: Any, transaction: TransactionCore, answer: tuple[Any, ...], tree: int) -> bytes | None:
+        """For a transaction that the caller commits: writes its receipt to this tree of a group (-1: to the root), and
+        returns the message that answers the call. None: the call needs the general path."""

@@ -19,6 +19,7 @@ from phantomdb.core._ext.storage.keyspace cimport Payload, payload_add, read_key
 from phantomdb.core._ext.storage.platform cimport load_u64
 from phantomdb.core._ext.storage.read_set cimport (ReadSet, read_set_add_key, read_set_free, read_set_key,
                                                    read_set_new)
+from phantomdb.core._ext.storage.spread cimport PLACED_PREFIX
 from phantomdb.core._ext.storage.status cimport BUSY, CONFLICT, raise_status
 from phantomdb.core._ext.storage.transaction cimport TransactionCore
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
@@ -120,23 +121,38 @@ cdef class QuickChanges:
 
     def begin(self, number, TransactionCore transaction not None, tuple answer not None):
         cdef bytes data = self.packed(answer)
-        cdef const char *key
-        cdef size_t key_size
-        cdef uint64_t hash_value
-        cdef uint32_t slot
-        if self.identity is not None:
-            if (type(number) is not int or number in self.earlier_answers
-                    or (self.fence_key is not None and self.is_fenced_off(transaction.snapshot_ts))):
-                transaction.rollback()
-                return None
-            if self.fence_key is not None:
-                read_set_key(self.fence_reads, 0, &key, &key_size, &hash_value, &slot)
-                checked(read_set_add_key(transaction.reads, key, key_size, hash_value, slot))
-            transaction.add_write(self.receipts, self.receipt_key(number), self.receipt(number, data))
+        if not self.add_receipt(number, transaction, data, -1):
+            transaction.rollback()
+            return None
         position = transaction.begin_commit()
         if position is None:
             return None
         self.expect(position, number, data)
+        return True
+
+    def prepare(self, number, TransactionCore transaction not None, tuple answer not None, int tree):
+        cdef bytes data = self.packed(answer)
+        return self.message(number, data) if self.add_receipt(number, transaction, data, tree) else None
+
+    cdef bint add_receipt(self, object number, TransactionCore transaction, bytes answer, int tree) except -1:
+        """False: the call needs the general path."""
+        cdef const char *key
+        cdef size_t key_size
+        cdef uint64_t hash_value
+        cdef uint32_t slot
+        if self.identity is None:
+            return True
+        if (type(number) is not int or number in self.earlier_answers
+                or (self.fence_key is not None and self.is_fenced_off(transaction.snapshot_ts))):
+            return False
+        if self.fence_key is not None:
+            read_set_key(self.fence_reads, 0, &key, &key_size, &hash_value, &slot)
+            checked(read_set_add_key(transaction.reads, key, key_size, hash_value, slot))
+        if tree < 0:
+            transaction.add_write(self.receipts, self.receipt_key(number), self.receipt(number, answer))
+        else:
+            transaction.add_write(PLACED_PREFIX, self.receipt_key(number) + bytes((tree,)),
+                                  self.receipt(number, answer))
         return True
 
     cdef int expect(self, tuple position, object number, bytes answer) except -1:

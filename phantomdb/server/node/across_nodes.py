@@ -2,6 +2,7 @@
 
     calls at a follower --> one tick for all --> the loop's thread runs them --> a change goes to the coordinator
                                                                             '--> what needs more goes to the pool
+    a change of a spread table --> runs on what the node has --> a tick --> its commit validates all that it has read
 """
 from __future__ import annotations
 
@@ -12,12 +13,13 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.cluster.transactions.local_commits import Commit, Done, commit_locally
+from phantomdb.cluster.transactions.local_commits import Done, LocalCommits
 from phantomdb.core.errors import CommitUnknown, PhantomError
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.tasks import Future
     from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.storage.spread.router import Work
     from phantomdb.server.cluster.member import Member
 
 Resume = Callable[[bool], object]        # called with whether there is a tick
@@ -31,7 +33,8 @@ class AcrossNodes:
         self.woken = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         self._closing = threading.Lock()                     # the node's loop outlives this one
         self._arrived: list[Resume] = []                     # in this round of the loop, as the next
-        self._commits: list[Commit] = []
+        self._commits: list[tuple[Work, bool, Callable[[Future[int]], None]]] = []       # for a coordinator
+        self._local_commits = LocalCommits(member.transactions.agent, member.transactions.submit)
         self._ticked: deque[tuple[list[Resume], bool]] = deque()
 
     def await_tick(self, resume: Resume) -> None:
@@ -40,9 +43,11 @@ class AcrossNodes:
     def hand_over(self) -> None:
         """Called at the end of each round."""
         transactions = self._member.transactions
+        self._local_commits.hand_over()
         if self._commits:
             commits, self._commits = self._commits, []
-            transactions.submit(self._commit(commits, self._member.node.raft.term))
+            for work, needs_tick, done in commits:
+                transactions.submit(self._member.router.committing(work, needs_tick), done)
         if self._arrived:
             arrived, self._arrived = self._arrived, []
             transactions.submit(transactions.catching_up(), partial(self._note_tick, arrived))
@@ -60,19 +65,19 @@ class AcrossNodes:
             for resume in arrived:
                 resume(has_tick)
 
-    def commit(self, core: TransactionCore, done: Done) -> bool:
+    def commit(self, core: TransactionCore, done: Done, needs_tick: bool) -> bool:
         """Begins to commit, and ends the transaction. The node's loop then calls `done`. After any error but
-        CommitUnknown nothing was committed. False: it is too large for this way."""
-        assert core.engine.routing is not None
-        work = core.engine.routing.work_of(core)
+        CommitUnknown nothing was committed. `needs_tick`: it has run without one. False: it is too large for this
+        way."""
+        routing = core.engine.routing
+        assert routing is not None
+        if (small := routing.small_commit(core)) and self._local_commits.add(small, done, needs_tick):
+            core.rollback()
+            return True
+        work = routing.work_of(core)
         if work.pieces is None:
-            self._commits.append((work, partial(_end, core, done)))
+            self._commits.append((work, needs_tick, partial(_end, core, done)))
         return work.pieces is None
-
-    async def _commit(self, commits: list[Commit], term: int) -> None:
-        agent = self._member.transactions.agent
-        for work, done in await commit_locally(agent, commits, term):
-            agent.tasks.start(self._member.router.committing(work)).then(partial(_tell, done))
 
     def close(self) -> None:
         with self._closing:
@@ -80,11 +85,7 @@ class AcrossNodes:
             self.woken = -1
 
 
-def _end(core: TransactionCore, done: Done, error: PhantomError | None) -> None:
+def _end(core: TransactionCore, done: Done, outcome: Future[int]) -> None:
     core.rollback()                                          # only now: its snapshot has kept what is validated
-    done(error)
-
-
-def _tell(done: Done, outcome: Future[int]) -> None:
     error = outcome.error
     done(error if isinstance(error, PhantomError | None) else CommitUnknown(f"an internal {type(error).__name__}"))

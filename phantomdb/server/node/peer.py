@@ -136,7 +136,7 @@ class Peer(Sender):
     def _awaits_tick(self, body: bytes) -> bool:
         """At a follower, lets a call wait for the next tick instead of taking a thread; returns whether it does."""
         across, quick = self._server.across_nodes, self.quick
-        if across is None or quick.is_inside or quick.state or not self.calls.placement.needs_only_tick:
+        if across is None or quick.is_inside or quick.state or not self.calls.placement.needs_only_tick():
             return False
         call = _call_of(body)
         with self._mutex:
@@ -152,7 +152,7 @@ class Peer(Sender):
         try:
             with self._mutex:
                 if has_tick and not self._is_gone and quick.generation_checked == keys.generation:
-                    answer = quick.answer_message(body)
+                    answer = quick.answer_message(body, has_tick=True)
         except PhantomError as error:                        # the call has run, and must not run again
             answer = packed([call[0], *self.calls.failed(error)])
         if answer is None:

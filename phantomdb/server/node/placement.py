@@ -49,7 +49,6 @@ class Placement:
         member = None if self._home is None else self._home.member
         return not self._reads_anywhere and self._unreachable is None and (member is None or not member.is_spread)
 
-    @property
     def needs_only_tick(self) -> bool:
         """Whether a call of a session without locks may run at this follower once the node has a tick."""
         term, home = self._term, self._home
@@ -60,7 +59,7 @@ class Placement:
         """Called before each call. Raises NotLeader."""
         home, unreachable = self._home, self._unreachable
         has_tick, self.has_tick = self.has_tick, False
-        if has_tick and self.needs_only_tick:
+        if has_tick and self.needs_only_tick():
             return
         if home is None or (member := home.member) is None:
             if home is not None:

@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core._ext.rows.document_rows import STALE
 from phantomdb.core._ext.rows.row_reads import RangeQuery
+from phantomdb.core._ext.rows.writes import fence
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, VERSION_KEY
 from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
@@ -31,6 +33,7 @@ if TYPE_CHECKING:
     from phantomdb.server.node.session_calls import SessionCalls
 
 _CONTROL = frozenset(("BEGIN", "COMMIT", "ROLLBACK"))
+_CATALOG_VERSION = (bytes((CATALOG_PREFIX,)) + VERSION_KEY,)
 
 
 class QuickPeer(Protocol):
@@ -70,6 +73,9 @@ class QuickCalls:
         if isinstance(session.role, str):                    # the general path asks whether it may use keys and values
             answers.calls.pop("kv", None)
         answers.state, answers.generation_checked = calls.state, calls.generation_checked
+        # Only at this level does a commit validate all that its statement has read.
+        may_be_early = session.default_isolation == "serializable" and self._store.is_spread
+        answers.needs_only_tick = calls.placement.needs_only_tick if may_be_early else None
         answers.is_inside = inner is not None or session.all_rows is not None
         if not answers.is_inside:
             calls.client.set_in_transaction(False)
@@ -91,10 +97,11 @@ class QuickCalls:
             counted = partial(fast.counted_read, self._calls.session, fast.read)
             self._answers.learn(number, classes, counted, fast.version_row, fast.tag, partial(self._inside, fast))
         elif type(fast) is FastChange:
-            is_routed = self._store.term.is_remote or (
-                self._store.is_spread and bool(fast.catalog.table(fast.table).spread_by))
-            self._answers.learn(number, classes, None, b"", "",
-                                partial(self._change, fast, number if is_routed else None))
+            is_spread = self._store.is_spread and bool(fast.catalog.table(fast.table).spread_by)
+            # Sequences and functions read what no commit validates.
+            is_early = is_spread and not (fast.takes_numbers or fast.needs_attempt)
+            routed = number if is_spread or self._store.term.is_remote else None
+            self._answers.learn(number, classes, None, b"", "", partial(self._change, fast, routed, is_early), is_early)
         elif text in _CONTROL:
             self._answers.learn(number, classes, None, b"", "", partial(self._control, text))
 
@@ -108,48 +115,53 @@ class QuickCalls:
         rows = result.fetchall() if result.has_rows else None
         return Rows(None, None, rows, result.tag, result.row_count, state=self._answers.state).wire()
 
-    def _change(self, change: FastChange, routed: int | None, number: Any, parameters: list[Any]) -> Wire | bool | None:
-        """`routed`: the statement's number, if other nodes may commit it. True: the answer comes as soon as the disk
-        has the change."""
-        if self._answers.is_inside:
+    def _change(self, change: FastChange, routed: int | None, is_early: bool, number: Any, parameters: list[Any]
+                ) -> Wire | bool | None:
+        """`routed`: the statement's number, if other nodes may commit it. `is_early`: it may run before its tick. True:
+        the answer comes as soon as the disk has the change."""
+        answers = self._answers
+        if answers.is_inside:
             return self._inside(change, number, parameters)
         begun = run_deferred(self._calls.session, change, parameters)
         if begun is None:
             return None
         answer, transaction = begun
-        answer.state = self._answers.state
+        answer.state = answers.state
         if routed is None:
             return self._changes.begin(number, transaction, answer.wire())
         is_begun = False
         try:
-            is_begun = self._begin_routed([number, "run", routed, parameters], transaction, answer.wire())
+            is_begun = self._begin_routed([number, "run", routed, parameters], transaction, answer.wire(),
+                                          is_early and answers.needs_only_tick is not None)
         finally:
             if not is_begun:
                 transaction.rollback()
         return is_begun or None
 
-    def _begin_routed(self, call: list[Any], transaction: TransactionCore, answer: Wire) -> bool:
-        number, receipts, peer = call[0], self._calls.receipts, self._peer
-        if self._across_nodes is None or type(number) is not int or (receipts is not None and receipts.has(number)):
+    def _begin_routed(self, call: list[Any], transaction: TransactionCore, answer: Wire, needs_tick: bool) -> bool:
+        term = self._calls.placement.bound_term
+        if self._across_nodes is None or (term is not None and term.is_over):
             return False
-        if receipts is not None:
-            receipts.leave(number, transaction, answer)
-        message = peer.written([number, *answer])
-
-        def done(error: PhantomError | None) -> None:
-            if error is None:
-                peer.finish(message)
-            elif not isinstance(error, CommitUnknown):
-                peer.run_again(call)
-            else:
-                if receipts is not None:                     # the client comes again, and its receipt tells
-                    peer.hang_up()
-                peer.finish(peer.written([number, *Failure(described(error)).wire()]))
-
-        if not self._across_nodes.commit(transaction, done):
+        if needs_tick:                                       # a change of any right or definition must stop it
+            fence(transaction, _CATALOG_VERSION)
+        message = self._changes.prepare(call[0], transaction, answer, transaction.written_tree())
+        if message is None or not self._across_nodes.commit(transaction, partial(self._end_routed, call, message),
+                                                            needs_tick):
             return False
         self._answers.is_ready, self._answers.is_busy = False, True
         return True
+
+    def _end_routed(self, call: list[Any], message: bytes, error: PhantomError | None) -> None:
+        peer = self._peer
+        if error is None:
+            if not self._answers.finish(message):
+                peer.finish(message)
+        elif not isinstance(error, CommitUnknown):
+            peer.run_again(call)
+        else:
+            if self._calls.receipts is not None:             # the client comes again, and its receipt tells
+                peer.hang_up()
+            peer.finish(peer.written([call[0], *Failure(described(error)).wire()]))
 
     def _control(self, text: str, _number: Any, _parameters: list[Any]) -> Wire | None:
         """BEGIN, and the end of a transaction that has changed nothing."""

@@ -170,11 +170,6 @@ class Receipts:
         else:
             TransactionKeySpace(core, SPREAD_PREFIX).put(key + bytes((tree,)), row)
 
-    def leave(self, number: int, transaction: TransactionCore, answer: Wire) -> None:
-        """For a call whose one transaction is committed by the caller."""
-        self._number = number
-        self._write(transaction, packed(answer))
-
     @property
     def session_state(self) -> tuple[bytes, int, dict[int, Wire | None], bytes | None, bytes | None]:
         """For QuickChanges, which writes receipts itself."""

@@ -1,0 +1,17 @@
+# Which tree a key of a spread table lies in.
+from libc.stdint cimport uint32_t
+from libc.stddef cimport size_t
+
+cimport cython
+
+from ..values.key_tuple cimport KeyColumn
+
+cdef enum:
+    MAX_COLUMNS = 128
+
+@cython.final
+cdef class Rule:
+    cdef KeyColumn columns[MAX_COLUMNS]
+    cdef uint32_t hashed[MAX_COLUMNS]        # positions of columns, in the order of hashing
+    cdef uint32_t count, hashed_count
+    cdef Py_ssize_t measure(self, const char *key, size_t size, uint32_t *slot) except -1
