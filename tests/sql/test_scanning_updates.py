@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.query.errors import CheckViolation, DivisionByZero
+from phantomdb.core.query.errors import CheckViolation, DivisionByZero, NotNullViolation
 from phantomdb.core.query.session_methods import ProgramSession
 
 
@@ -60,3 +60,11 @@ def test_an_error_halfway_leaves_no_change(session: ProgramSession, value: str, 
     if is_inside:
         session.rollback_to("before")
     assert session.sql("SELECT max(runs) FROM t").scalar() == 0
+
+
+def test_an_error_shows_the_key_of_a_row_whose_record_alone_changes() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE u (id text PRIMARY KEY, n integer NOT NULL); INSERT INTO u VALUES ('a', 1), ('b', 2)")
+        with pytest.raises(NotNullViolation) as caught:
+            db.sql("UPDATE u SET n = nullif(n, 2)")
+        assert caught.value.detail == "Failing row contains (b, null)."

@@ -215,6 +215,15 @@ cdef inline int require_stored(tuple row, uint32_t width) except -1:
     return 0
 
 
+cdef inline bint are_given(tuple row, uint32_t width, object default_mark) noexcept:
+    """Whether no value is NULL or DEFAULT, for which an error's message may have to show the whole row."""
+    cdef uint32_t i
+    for i in range(width):
+        if row[i] is None or row[i] is default_mark:
+            return False
+    return True
+
+
 @cython.final
 cdef class RowUpdate(RowChange):
     """Changes stored rows."""
@@ -228,8 +237,12 @@ cdef class RowUpdate(RowChange):
         cdef uint64_t mark = work.mark
         cdef Py_ssize_t count = 0
         cdef tuple row
+        cdef Operation operation = self.operation
+        cdef bint needs_key = (operation.sets_key or operation.has_steps or results is not None or operation.indexes
+                               or operation.parents or operation.children or operation.after_row or writer.view_checks)
         for row in source:
             require_stored(row, width)
+            work.reads_key = needs_key or not are_given(row, width, writer.rules.default_mark)
             if not writer.read_row(row[width], row[width + 1], work):
                 continue
             if work.is_disturbed:

@@ -18,7 +18,8 @@ Operators that read tables are in row_reads.pyx, those that keep rows in row_col
 """
 cimport cython
 from cpython.list cimport PyList_SetItem
-from cpython.ref cimport Py_INCREF
+from cpython.object cimport PyObject
+from cpython.ref cimport Py_INCREF, Py_REFCNT, Py_XDECREF
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE, PyTuple_New, PyTuple_SET_ITEM
 from libc.stdint cimport int64_t, uint64_t
 
@@ -27,7 +28,7 @@ from ..storage.platform cimport monotonic_ns
 from ..storage.status cimport raise_status
 from ..storage.transaction cimport TransactionCore
 from .row_expressions cimport RowExpression
-from .row_reader cimport is_current
+from .row_reader cimport is_current, items_of
 from .row_reader import STALE as _STALE
 
 cdef object _stale = _STALE
@@ -174,6 +175,7 @@ cdef class RowSource:
     cdef Operator root
     cdef Execution execution         # None: there are no more
     cdef tuple outputs
+    cdef tuple older, newer          # the last two rows
 
     def __iter__(self):
         return self
@@ -182,7 +184,23 @@ cdef class RowSource:
         if self.execution is None or not pull(self.root, self.execution):
             self.execution = None
             raise StopIteration
-        return pick(self.execution.frame, self.outputs)
+        cdef list frame = self.execution.frame
+        cdef tuple row = self.older
+        cdef PyObject **items
+        cdef PyObject *before
+        cdef Py_ssize_t i
+        self.older = self.newer
+        if row is None or Py_REFCNT(row) > 1:
+            row = pick(frame, self.outputs)
+        else:                        # nobody has kept the row before the last one, so its tuple serves again
+            items = items_of(row)
+            for i in range(PyTuple_GET_SIZE(row)):
+                value = frame[<Py_ssize_t> <object> PyTuple_GET_ITEM(self.outputs, i)]
+                Py_INCREF(value)
+                before, items[i] = items[i], <PyObject *> value
+                Py_XDECREF(before)
+        self.newer = row
+        return row
 
 
 cdef class RowProgram:

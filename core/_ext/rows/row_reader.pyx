@@ -599,6 +599,8 @@ cdef class _RowKeys:
             append_row_key(self, scan, row, prefix, index)
             self.count += 1
             self.ends[self.count] = self.bytes.size
+            if scan.row_next == scan.row_count:             # a LIMIT may need no more than the scan has fetched
+                break
         return self.count
 
     cdef void prefetch(self, Engine engine) noexcept:

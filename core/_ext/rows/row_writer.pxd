@@ -30,6 +30,7 @@ cdef struct Work:                    # buffers that one call reuses for all its 
     WrittenKeys *written             # `hashes` while they cover all writes of the transaction; else NULL
     uint64_t mark                    # of the write set after the last row
     bint is_disturbed                # a trigger or function has written since the call began
+    bint reads_key                   # false: only records change, so `before` lacks the columns of the key
     char key_storage[WORK_STACK_BYTES]
     char record_storage[WORK_STACK_BYTES]
     char old_storage[WORK_STACK_BYTES]

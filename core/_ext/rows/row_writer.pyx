@@ -116,7 +116,7 @@ cdef class RowWriter:
         row_values_init(&work.before, self.format.count)
         self.core.require_open()
         work.written = &work.hashes if has_many and write_set_count(self.core.writes) == 0 else NULL
-        work.mark, work.is_disturbed = write_set_mark(self.core.writes), False
+        work.mark, work.is_disturbed, work.reads_key = write_set_mark(self.core.writes), False, True
         self.free_keys = FreeKeys() if has_many else None
         self.known_parents = set() if has_many else None
         return 0
@@ -581,19 +581,17 @@ cdef class RowWriter:
 
     cdef bint read_row(self, bytes row_key, bytes record, Work *work) except -1:
         """Reads the row at `row_key` into `work.before`."""
-        cdef const char *data
-        cdef size_t size
         self.is_disturbed(work)
         work.old.size = 0
         if record is None or work.is_disturbed:
             self.set_key(work, row_key)
             if read_own(self.core, work.key.data, work.key.size, False, &work.old) == 0:
                 return False
-            data, size = work.old.data, work.old.size
+            work.stored, work.stored_size = work.old.data, work.old.size
         else:
-            data, size = PyBytes_AS_STRING(record), PyBytes_GET_SIZE(record)
-        work.stored, work.stored_size = data, size
-        checked(self.format.read(PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key), data, size, True, &work.before))
+            work.stored, work.stored_size = PyBytes_AS_STRING(record), PyBytes_GET_SIZE(record)
+        checked(self.format.read(PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key), work.stored, work.stored_size,
+                                 work.reads_key, &work.before))
         return True
 
     cdef int require_same(self, bytes row_key, Work *work) except -1:

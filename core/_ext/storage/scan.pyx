@@ -33,6 +33,7 @@ from .watermarks cimport watermarks_find
 
 cdef enum:
     SCAN_FIRST_ROWS = 24
+    SCAN_FIRST_BYTES = 1024          # malloc keeps blocks up to this size at hand
     SCAN_MAX_ROWS = 512
     SCAN_BUFFER_BYTES = 262144       # a refill stops when it holds this much
     SCAN_CACHED_BLOCKS = 64          # blocks a scan may add to the cache
@@ -109,7 +110,8 @@ cdef class Scan:
             if value_size > MAX_VALUE_BYTES:
                 return fail(CORRUPTION, "a value pointer names an impossible size", NULL, <uint64_t> NO_OFFSET)
         if self.buffer_size + cursor.key_size + value_size > self.buffer_capacity:
-            capacity = (self.buffer_size + cursor.key_size + value_size) * 2 + 4096
+            capacity = self.buffer_size + cursor.key_size + value_size
+            capacity = <size_t> SCAN_FIRST_BYTES if capacity <= SCAN_FIRST_BYTES else capacity * 2 + 4096
             grown = <char *> realloc(self.buffer, capacity)
             if grown == NULL:
                 return fail(NO_MEMORY, "scan", NULL, <uint64_t> NO_OFFSET)
