@@ -58,7 +58,7 @@ def why_given_up(session: Session, fast: FastStatement) -> Reason:
             return "sql_setting"
         if fast.prepared.is_for_vector:
             return "sql_many_rows"
-    return "sql_many_rows" if isinstance(fast, FastChange) and fast.has_many_rows else "sql_gave_up"
+    return "sql_many_rows" if isinstance(fast, FastChange) and fast.has_many_rows() else "sql_gave_up"
 
 
 def described(session: Session, bound: BoundStatement, parameters: Parameters, is_for_rows: bool) -> str:
@@ -71,7 +71,7 @@ def described(session: Session, bound: BoundStatement, parameters: Parameters, i
         return "read"
     if isinstance(fast, FastQuery) and session.statement_timeout_s is not None:
         return "none (sql_setting)"
-    if isinstance(fast, FastChange) and fast.has_many_rows:
+    if isinstance(fast, FastChange) and fast.has_many_rows():
         return "none (sql_many_rows)"
     if isinstance(fast, FastQuery | FastChange):
         return "none (sql_many_rows)" if not is_for_rows else "query" if isinstance(fast, FastQuery) else "change"

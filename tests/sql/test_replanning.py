@@ -41,10 +41,18 @@ def test_a_query_leaves_the_vector_executor_when_its_table_has_shrunk(sql: SqlSe
 def test_a_plan_that_reads_what_it_expects_outlasts_more_changes(sql: SqlSession) -> None:
     query = prepared(sql, "SELECT sum(n) FROM t WHERE a = ?", (1,))
     first = query.row_plan()
-    for _ in range(PROVEN_CHANGES // 6000):
+    kept = []
+    for _ in range(PROVEN_CHANGES // 6000 + 2):
         sql.execute("UPDATE t SET n = n + 1")
-    assert query.row_plan() is first
-    sql.execute("UPDATE t SET n = 3")
+        kept.append(query.row_plan() is first)
+    assert all(kept[:-2]) and not kept[-1]
+
+
+def test_a_plan_that_has_not_run_during_many_changes_is_made_again(sql: SqlSession) -> None:
+    query = prepared(sql, "SELECT sum(n) FROM t WHERE a = ?", (1,))
+    first = query.row_plan()
+    for _ in range(3):
+        sql.execute("UPDATE t SET n = n + 1")
     assert query.row_plan() is not first
 
 

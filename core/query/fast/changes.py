@@ -56,7 +56,9 @@ def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
     fast = _of_values(program, change, fits, catalog) if query is None else _of_query(
         program, change, fits, read, query, catalog)
     fast.add_relations(program.reach.fences)
-    fast.fits, fast.query = fits, query if read is None else None
+    fast.fits = fits
+    if query is not None and read is None:
+        fast.has_many_rows = query.has_many_rows
     fast.takes_numbers = change.takes_numbers or program.reach.has_triggers
     fast.needs_attempt = program.reach.has_triggers or any(facts(part).traits & CONTEXT for part in parts)
     if program.names:

@@ -34,7 +34,8 @@ Row = tuple[Any, ...]
 T = TypeVar("T")
 U = TypeVar("U")
 PREPARED_QUERIES = 1000                  # in the cache
-PROVEN_CHANGES = 50_000                  # of a table's rows that a plan outlasts if it reads as few as expected
+PROVEN_CHANGES = 50_000                  # of a table's rows up to which a plan's limit is extended
+LEAST_STEP = 500                         # of such an extension, which grows with the table
 MOST_PASSED = 64                         # runs that skip the row executor after one that gave up, at most
 
 
@@ -47,6 +48,7 @@ class PreparedQuery(PreparedRun):
         self._forced: RowPlan | None = None
         self._is_planned = False
         self._limits = ()
+        self._steps: dict[int, float] = {}                   # by which the limit of a table may be extended
 
     @property
     def is_for_vector(self) -> bool:
@@ -64,18 +66,36 @@ class PreparedQuery(PreparedRun):
             if self._forced is None:
                 self._forced = executor.prepare(self.query, self.catalog, self._engine, core, is_forced=True)
             return self._forced
-        if not self._is_planned or self._is_stale():
+        if not self._is_planned or (self._is_stale() and not self._is_extended()):
             known: dict[int, TableFigures] = {}
             self._plan = executor.prepare(self.query, self.catalog, self._engine, core, known=known)
             # New estimates take milliseconds, so a plan that reads as few rows as expected is kept until each row of a
-            # table could have changed, and until the changes have taken much longer than that.
+            # table could have changed.
             self._changed = self._engine.figures.changed if known else {}
-            self._limits = tuple([
-                (table, figures.changed_limit, figures.changed_limit + max(figures.row_count, PROVEN_CHANGES))
-                for table, figures in known.items()])
+            self._limits = tuple([(table, figures.changed_limit, figures.changed_limit + figures.row_count)
+                                  for table, figures in known.items()])
+            self._steps = {table: figures.row_count + LEAST_STEP for table, figures in known.items()}
             self._is_planned = True
             self._passed = self._to_pass = 0
         return self._plan
+
+    def _is_extended(self) -> bool:
+        """Keeps a stale plan longer if it reads as few rows as expected, and runs often enough to notice when that
+        ends. Else a small, busy table would cost more in planning than in changes."""
+        if self._plan is None or self._plan.has_overrun:
+            return False
+        limits = []
+        for table, limit, proven_limit in self._limits:
+            changed, step = self._changed.get(table, 0), self._steps.get(table, 0)
+            if changed > max(proven_limit, min(proven_limit + step, limit + PROVEN_CHANGES)):
+                return False
+            limits.append((table, limit, changed + step if changed > proven_limit else proven_limit))
+        self._limits = tuple(limits)
+        return True
+
+    def has_many_rows(self) -> bool:
+        """Whether the estimates leave a change with this query to the general path, where it can be cancelled."""
+        return (row_plan := self.row_plan()) is None or row_plan.cost > executor.MOST_COST
 
     def _give_up(self) -> None:
         """Called when a run has read too many rows."""

@@ -29,11 +29,9 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.query import context, plan
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.rows.executor import MOST_COST
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
-    from phantomdb.core.query.fast.prepared import PreparedQuery
     from phantomdb.core.query.session_state import SessionState
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
@@ -145,9 +143,9 @@ Change = Callable[..., Any]
 
 class FastChange(ChangeRun, FastStatement):
     """`apply_many` takes rows of parameters, and gives a number. `names` and `types` are those of RETURNING; `names`
-    is None without it. `query` finds the rows, unless a key or VALUES does."""
+    is None without it. `has_many_rows`: see PreparedQuery."""
 
-    __slots__ = ("query",)
+    __slots__ = ("has_many_rows",)
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool, table: int, apply: Change,
                  apply_many: Change | None = None, names: tuple[str, ...] | None = None, types: tuple[Type, ...] = ()
@@ -155,15 +153,10 @@ class FastChange(ChangeRun, FastStatement):
         FastStatement.__init__(self, catalog, tag, is_exact)
         self.table, self.apply, self.apply_many = table, apply, apply_many
         self.names, self.types = names, types
-        self.query: PreparedQuery | None = None
+        self.has_many_rows: Callable[[], bool] = bool
         self.takes_numbers = False                           # from sequences, which currval() must know
         self.needs_attempt = False                           # for its triggers, or functions such as now()
         self.add_relations((table,))
-
-    @property
-    def has_many_rows(self) -> bool:
-        """Whether the estimates leave it to the general path, where it can be cancelled."""
-        return self.query is not None and ((row_plan := self.query.row_plan()) is None or row_plan.cost > MOST_COST)
 
     def run_many(self, session: SessionState, rows: Sequence[Parameters]) -> int | None:
         """run() for each row of parameters, all or none. Returns the total number of changed rows."""
