@@ -3,7 +3,7 @@
 tpchgen-cli writes the tables as Parquet. Each engine then has a process of its own, which loads them into a new
 database and runs each query three times. The answers of all three runs must be DuckDB's: the first ones read rows or
 wait for copies. Memory is the peak resident size of the whole process. Disk is sampled twice a second, and includes
-temporary files that have no name. It needs Linux, and about 2.5 GB of disk for each unit of the scale.
+temporary files that have no name. It needs Linux, and about 1.6 GB of disk for each unit of the scale.
 """
 from __future__ import annotations
 
