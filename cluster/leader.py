@@ -203,7 +203,7 @@ class Leader:
             if peer.streaming:
                 peer.ask(after)
                 peer.asked = now
-            raft.send(Behind(raft.replica, peer.replica, raft.term, self.log.start))
+            raft.send(Behind(raft.replica, peer.replica, raft.term, max(self.log.start, after + 1)))
             return
         raft.send(Append(raft.replica, peer.replica, raft.term, after, after_term, last, raft.committed, mark, data))
         if bytes_max:

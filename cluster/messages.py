@@ -76,7 +76,8 @@ class Refusal(Message, frozen=True, array_like=True, tag=7):
 
 
 class Behind(Message, frozen=True, array_like=True, tag=8):
-    """The leader's log begins at `start`, and the follower needs earlier entries: it has to fetch a checkpoint."""
+    """The leader cannot send the entries up to `start`: its log begins there, or a compaction has removed a large value
+    of the next one. A follower that lacks them has to fetch a checkpoint."""
 
     start: Number
 

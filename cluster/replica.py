@@ -72,7 +72,7 @@ class LocalReplica:
         self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
         self._arrived: Checkpoint | None = None              # waits to replace the store
         self.copying = Copying(
-            number, OutgoingCheckpoints(log.store), self._arrival,
+            number, OutgoingCheckpoints(log), self._arrival,
             lambda message: work.post(partial(send_checkpoint_message, message)),
             lambda checkpoint: self.post(partial(self._note_arrival, checkpoint)),
             log.store.options.compaction_bytes_per_second)
@@ -302,7 +302,7 @@ class LocalReplica:
     def _replace_store(self) -> None:
         self.log.sync()                                      # term and vote outlive the store
         self.log.renew(self._replace(self._arrival))
-        self.copying.source = OutgoingCheckpoints(self.log.store)
+        self.copying.source = OutgoingCheckpoints(self.log)
 
     def _note_installed(self) -> None:
         self.log.replica.set_wake_fd(self.waker)

@@ -12,7 +12,7 @@ import time
 from phantomdb.cluster.checkpoints import Checkpoint, File
 from phantomdb.cluster.log import Section
 from phantomdb.cluster.members import Members
-from phantomdb.cluster.store_log import section_of
+from phantomdb.cluster.store_log import StoreLog, section_of
 from phantomdb.core._ext.storage import files as modes
 from phantomdb.core._ext.storage.files import FileSystem
 from phantomdb.core.errors import PhantomError
@@ -46,7 +46,8 @@ class OutgoingCheckpoints:
     """Implements cluster.checkpoints.CheckpointSource. Creating a checkpoint takes a while and waits for a majority, so
     a thread does it. Until then checkpoint() returns None, and the receiver asks again."""
 
-    def __init__(self, store: LocalStore) -> None:
+    def __init__(self, log: StoreLog) -> None:
+        self._log, store = log, log.store
         self._store, self._files = store, store.file_system
         self._folder = store.path(LEAVING)
         self._mutex = threading.Lock()
@@ -58,8 +59,7 @@ class OutgoingCheckpoints:
 
     def checkpoint(self) -> Checkpoint | None:
         with self._mutex:
-            start = self._store.tree.log_start
-            if self._checkpoint is not None and start is not None and self._checkpoint.section.last < start.index:
+            if self._checkpoint is not None and self._checkpoint.section.last < self._log.continues_from():
                 self._expire()                                   # no log continues it; asking would keep it for ever
             if self._checkpoint is not None:
                 self._asked = time.monotonic()

@@ -49,6 +49,7 @@ class StoreLog:
         if store.replica is None:
             raise ValueError("the store was not opened with replicated=True")
         self.store, self.replica = store, store.replica
+        self._gap = 0                                            # the entry from here on has lost a large value
         saved = store.tree.node_state
         self._state = msgspec.msgpack.decode(saved, type=State) if saved else State()
 
@@ -153,7 +154,14 @@ class StoreLog:
             raise LogFull from error
 
     def read(self, after: int, until: int, bytes_max: int) -> tuple[bytes, int] | None:
-        return self.replica.read(after, until, bytes_max)
+        entries = self.replica.read(after, until, bytes_max)
+        if entries is None:
+            self._gap = max(self._gap, after + 1)
+        return entries
+
+    def continues_from(self) -> int:
+        """A replica that ends before this entry is known to need a checkpoint."""
+        return max(self.start, self._gap)
 
     def commit(self, index: int) -> None:
         """A majority has the entries up to this one."""

@@ -55,7 +55,7 @@ def fetch(source: OutgoingCheckpoints, target: IncomingCheckpoint, pieces: int |
 
 def test_a_checkpoint_takes_the_place_of_a_database() -> None:
     leader, follower = leader_with_rows(), old_follower()
-    departures, arrival = OutgoingCheckpoints(leader.db.store), IncomingCheckpoint(follower.disk_files, "/db")
+    departures, arrival = OutgoingCheckpoints(leader.log), IncomingCheckpoint(follower.disk_files, "/db")
     assert fetch(departures, arrival, 7) is None             # its process ends, and another one goes on
     arrival = IncomingCheckpoint(follower.disk_files, "/db")
     checkpoint = fetch(departures, arrival)
@@ -82,7 +82,7 @@ def test_a_checkpoint_takes_the_place_of_a_database() -> None:
 def test_a_crash_leaves_one_of_the_two_databases() -> None:
     leader, follower = leader_with_rows(), old_follower()
     arrival = IncomingCheckpoint(follower.disk_files, "/db")
-    fetch(OutgoingCheckpoints(leader.db.store), arrival)
+    fetch(OutgoingCheckpoints(leader.log), arrival)
     old, new = follower.rows(), leader.rows()
     follower.db.close()
     images: list[tuple[int, MemoryFileSystem]] = []
@@ -115,7 +115,7 @@ def test_a_crash_leaves_one_of_the_two_databases() -> None:
 def test_a_checkpoint_goes_when_nobody_asks_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(store_checkpoints, "LOOK_S", 0.01)
     leader = leader_with_rows()
-    departures = OutgoingCheckpoints(leader.db.store)
+    departures = OutgoingCheckpoints(leader.log)
     made = until(departures.checkpoint)
     assert departures.read(made.key, 0, 0, 10)
     monkeypatch.setattr(store_checkpoints, "KEPT_S", -1.0)
@@ -142,7 +142,7 @@ def test_a_checkpoint_that_the_log_has_left_behind_is_made_anew() -> None:
     """Else a node would fetch it, be behind again, and keep it from expiring by asking for it, for ever."""
     leader = Node(log_kept_bytes=0)
     leader.lead(4)
-    departures, arrival = OutgoingCheckpoints(leader.db.store), IncomingCheckpoint(old_follower().disk_files, "/db")
+    departures, arrival = OutgoingCheckpoints(leader.log), IncomingCheckpoint(old_follower().disk_files, "/db")
     leader.write((b"a", b"1"))
     leader.commit()
     first = fetch(departures, arrival)
