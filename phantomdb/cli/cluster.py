@@ -52,10 +52,26 @@ def status(
         typer.echo(f"They use format {cluster['format']}, and all read a newer one: see phantomdb cluster finalize.")
     if spread:
         _print_groups(spread, [node["node"] for node in cluster["nodes"]])
+    for zone in sorted({node["zone"] for node in cluster["nodes"] if node.get("zone")}):
+        if stopped := _stopped_without(zone, cluster):
+            typer.echo(f"The loss of zone {zone} would stop {stopped}.")
 
 
 def _held(node: int, spread: dict[str, Any]) -> list[dict[str, Any]]:
     return [replica for group in spread["groups"] for replica in group["replicas"] if replica["node"] == node]
+
+
+def _stopped_without(zone: str, cluster: dict[str, Any]) -> str:
+    def loses_majority(holders: list[dict[str, Any]], without_vote: str) -> bool:
+        voters = {one["node"] for one in holders if one["role"] != without_vote}
+        return 2 * len(voters - lost) <= len(voters)
+
+    lost = {node["node"] for node in cluster["nodes"] if node.get("zone") == zone}
+    if loses_majority(cluster["nodes"], "learner"):
+        return "the whole cluster"
+    groups = [str(group["group"]) for group in (cluster.get("spread") or {}).get("groups", ())
+              if loses_majority(group["replicas"], "joining")]
+    return f"group{'s' if len(groups) > 1 else ''} {', '.join(groups)}" if groups else ""
 
 
 def _share(node: int, spread: dict[str, Any]) -> list[str]:
@@ -88,7 +104,7 @@ def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
         typer.echo(f"Node {node} is being drained; groups left: {held}." if held else
                    f"Node {node} is drained, and can be removed.")
     for one in balance["moves"]:
-        typer.echo(f"Moving {_move_text(one)}.")
+        typer.echo(f"{'Moving' if one['target'] else 'Removing'} {_move_text(one)}.")
     for one in balance["splits"]:
         typer.echo(f"Splitting {_split_text(one)}.")
     for reason in balance["waits"]:
@@ -227,6 +243,8 @@ def balance(
     _ask(url, "balance", pause, replace_after_s)
     if pause is None and replace_after_s is None:
         found = _follow(url, lambda spread: spread["balance"]["steps"] or not spread["balance"]["is_at_rest"])
+        if any(len(group["replicas"]) < found["copies"] for group in found["groups"]):
+            _fail(f"Some groups have fewer than {found['copies']} replicas, and no node is free to take one.")
         typer.echo("nothing moves, and balancing is paused" if found["balance"]["is_paused"] else
                    "the groups are as even as they can be")
     else:
@@ -276,8 +294,20 @@ def _follow(url: str, left: Callable[[dict[str, Any]], int]) -> dict[str, Any]:
 @nodes.command()
 def remove(url: Url, node: Node) -> None:
     """Remove a node for good; drain it first if it holds groups. Its folder cannot rejoin; a new one can."""
+    before = _ask(url, "status")                             # the URL may name only that node
     _ask(url, "remove", node)
     typer.echo(f"node {node} does not belong to the cluster any more")
+    if spread := before.get("spread"):
+        _warn_after_removal(node, len(before["nodes"]) - 1, spread)
+
+
+def _warn_after_removal(node: int, left: int, spread: dict[str, Any]) -> None:
+    if left < spread["copies"]:
+        typer.echo(f"Each group should have {spread['copies']} replicas, and the cluster is down to {_nodes(left)}: "
+                   "let another join.", err=True)
+    elif _held(node, spread) or spread["balance"]["moves"]:
+        typer.echo("Some groups lack a replica until it is copied: let phantomdb cluster balance return before you "
+                   "stop or remove another node.", err=True)
 
 
 @nodes.command()

@@ -78,8 +78,8 @@ class NodeRemoved(PhantomError):
     """The node that asks is no longer a member of the cluster."""
 
     code = "node_removed"
-    advice = ("this node was removed from its cluster, for good: a new, empty folder can join. Without "
-              "its file NODE the folder is a database of its own")
+    advice = ("this node was removed from its cluster, for good: a new, empty folder can join. Unless "
+              "tables were spread, the folder is a database of its own without its file NODE")
 
 
 class AnswerLost(PhantomError):

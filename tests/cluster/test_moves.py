@@ -3,6 +3,8 @@ from __future__ import annotations
 
 import os
 from collections import Counter
+from contextlib import closing
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,8 +13,10 @@ from spread_nodes import Cluster
 from typer.testing import CliRunner
 
 from phantomdb.cli.app import app
+from phantomdb.cli.cluster import _stopped_without
 from phantomdb.cluster import checkpoints
 from phantomdb.cluster.identity import Identity, Location, packed
+from phantomdb.cluster.replica import LocalReplica
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.questions import ask, nodes_at
 
@@ -53,6 +57,19 @@ def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluste
     three.stop(1)
     eventually(lambda: not balance(three)["draining"])
     eventually(three.is_whole)
+    assert "should have 3 replicas, and the cluster is down to 2 nodes" in command(three, "remove", 4)
+    three.stop(4)
+    eventually(lambda: "Some groups have fewer than 3 replicas" in command(three, "balance"))
+
+
+def test_status_names_a_zone_whose_loss_stops_something() -> None:
+    def cluster(zones: str, *groups: tuple[int, ...]) -> dict[str, Any]:
+        return {"nodes": [{"node": node, "zone": zone, "role": "voter"} for node, zone in enumerate(zones, 1)],
+                "spread": {"groups": [{"group": number, "replicas": [{"node": node, "role": "leader"} for node in its]}
+                                      for number, its in enumerate(groups)]}}
+
+    assert [_stopped_without(zone, cluster("abcab", (1, 2, 3), (1, 2, 5))) for zone in "abc"] == ["", "group 1", ""]
+    assert [_stopped_without(zone, cluster("aab", (1, 2, 3))) for zone in "ab"] == ["the whole cluster", ""]
 
 
 def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(three: Cluster, monkeypatch: pytest.MonkeyPatch
@@ -83,6 +100,24 @@ def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(three: Cluste
     assert command(three, "transfer", 4, "--group", 8) == "node 4 leads group 8\n"
     assert "paused" in command(three, "balance") and held(three) == {1: 4, 2: 4, 3: 3, 4: 1}
     eventually(three.is_whole)
+
+
+def test_a_new_replica_gets_a_checkpoint_if_the_log_has_lost_a_large_value(tmp_path: Path) -> None:
+    with closing(Cluster(tmp_path, log_kept_bytes=64 << 20, retention_s=0)) as three:
+        three.begin(3).spread_accounts()
+        order(three, "balance", True, None)
+        with three.connect() as db:
+            db.sql("UPDATE account SET note = ?", [os.urandom(9000)])
+            db.sql("UPDATE account SET note = NULL")
+
+        def has_lost_one(replica: LocalReplica) -> bool:
+            replica.store.compact()
+            return not any(name.endswith(".values") for name in os.listdir(replica.store.directory))
+
+        eventually(lambda: all(map(has_lost_one, three.replicas(8))))
+        three.start(4)
+        eventually(lambda: order(three, "move", 8, 2, 4) is None)
+        eventually(lambda: held(three)[2] == 3 and three.is_whole())
 
 
 def test_a_node_that_is_dead_for_long_is_replaced(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:

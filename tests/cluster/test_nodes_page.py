@@ -59,10 +59,12 @@ def test_groups_are_shown_by_node(browser: Browser) -> None:
     browser.run("""void import("/console/groups.js").then(({GroupsView}) => fetch("/cluster").then(async answer => {
         const view = new GroupsView(), cluster = await answer.json()
         Object.assign(cluster.spread.balance, {
-            draining: [2], moves: [{group: 8, source: 2, target: 4, copied: 1024, bytes: 4096}]})
+            draining: [2], moves: [{group: 8, source: 2, target: 4, copied: 1024, bytes: 4096}],
+            splits: [{group: 16, new_group: 20, step: "electing"}]})
         view.fill(cluster)
-        window.shown = [...view.moves.children].slice(0, 2).map(item => item.textContent)
+        window.shown = [...view.moves.children].slice(0, 3).map(item => item.textContent)
     }))""")
     browser.wait("a move", lambda: browser.run("return window.shown"))
     assert browser.run("return window.shown") == ["Node 2 is being drained; groups left: 4.",
-                                                  "Group 8 moves from node 2 to node 4: 1.0 KiB of 4.0 KiB"]
+                                                  "Group 8 moves from node 2 to node 4: 1.0 KiB of 4.0 KiB",
+                                                  "Group 16 splits into 16 and 20, which elects its leader"]

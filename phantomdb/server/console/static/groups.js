@@ -46,8 +46,8 @@ function place(replicas) {
 }
 
 function moving({group, source, target, copied, bytes}) {
-    const text = `Group ${group} moves${source ? ` from node ${source}` : ""}${target ? ` to node ${target}` : ""}`
-    if (!target) return element("li", {}, text)
+    if (!target) return element("li", {}, `Group ${group} is being removed from node ${source}`)
+    const text = `Group ${group} moves${source ? ` from node ${source}` : ""} to node ${target}`
     const bar = element("span", {class: "share"})
     bar.style.setProperty("--share", `${100 * copied / Math.max(1, bytes)}%`)
     return element("li", {}, `${text}: ${size(copied)} of ${size(bytes)}`, bar)
