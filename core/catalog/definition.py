@@ -153,12 +153,8 @@ def drop_schema(catalog: Catalog, schema: int, cascade: bool = False) -> Change:
         from phantomdb.core.catalog.enumerations import drop_enumeration
         change = drop_enumeration(catalog, item, cascade=True)
         catalog, work = change.catalog, (*work, *change.work)
-    for function in functions:
-        catalog = catalog.without(function.id)
-    for composite in composites:
-        from phantomdb.core.catalog.functions import drop_composite
-        change = drop_composite(catalog, composite, cascade=True)
-        catalog, work = change.catalog, (*work, *change.work)
+    for number in [item.id for item in functions] + [item.id for item in composites]:
+        catalog = catalog.without(number)
     for domain in domains:
         from phantomdb.core.catalog.domains import drop_domain
         change = drop_domain(catalog, domain, cascade=True)

@@ -22,9 +22,8 @@ from phantomdb.core.catalog import constraints
 from phantomdb.core.catalog import definition as d
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import drop_relations, tables_of
-from phantomdb.core.catalog.functions import drop_with_rows
+from phantomdb.core.catalog.functions import drop_composite, drop_with_rows, user_of_temporary
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
-from phantomdb.core.catalog.functions import user_of_temporary
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Sequence, Table, View
 from phantomdb.core.catalog.partitions.definition import emptied
 from phantomdb.core.catalog.partitions.tree import partition_of
@@ -342,6 +341,8 @@ def _drop_schema(work: Work, name: str, if_exists: bool, cascade: bool) -> None:
             if view.partition is not None and work.names.catalog.table(view.partition.root).schema != schema.id:
                 partitions.drop_partition(work, view.id, cascade)
         work.add(partial(d.drop_schema, schema=schema.id, cascade=cascade))
+        for composite in work.names.catalog.composites(schema.id):           # what has the type in other schemas
+            work.add(partial(drop_composite, composite=composite, cascade=True))
     elif if_exists:
         work.notice(f'schema "{name}" does not exist, skipping')
     else:
