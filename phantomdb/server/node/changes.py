@@ -75,6 +75,12 @@ class Changes:
         self._only, self._rounds = -1, 0                     # the only active connection, and for how many polls
         self._groups: SimpleQueue[list[Begun]] = SimpleQueue()                   # an empty group ends the thread
         self._thread: threading.Thread | None = None         # waits for the disk; started on demand
+        self._handed = self._finished = 0                    # commits, of that thread
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether its thread has nothing to do."""
+        return self._handed == self._finished
 
     def hand_over(self, events: list[tuple[int, int]]) -> None:
         """Called after these events have been handled. While only one connection is active, the loop's thread waits for
@@ -96,6 +102,7 @@ class Changes:
         if self._thread is None:
             self._thread = threading.Thread(target=self._work, name="phantomdb-commits", daemon=True)
             self._thread.start()
+        self._handed += len(begun)
         self._groups.put(begun)
 
     def answer_many(self) -> None:
@@ -131,6 +138,7 @@ class Changes:
                 group += more
             if group:
                 self._finish(group)
+                self._finished += len(group)
 
     def _finish(self, begun: list[Begun]) -> None:
         """Any thread may call this."""

@@ -141,8 +141,10 @@ class NodeServer(ServerState):
             timeout_s = left_s if timeout_s is None else min(timeout_s, left_s)
         if self._tasks:
             events = self._epoll.poll(0)
-        else:                                                # a busy thread of the pool needs the interpreter
-            events = (self._eager_poll if self.pool.is_idle else self._epoll.poll)(timeout_s)
+        elif self.pool.is_idle and self.changes.is_idle:     # a busy thread needs the interpreter and a processor
+            events = self._eager_poll(timeout_s)
+        else:
+            events = self._epoll.poll(timeout_s)
         try:
             if events and self._keys_may_differ():
                 self.admission.keys.look()                   # the quick path relies on it
