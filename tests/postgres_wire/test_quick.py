@@ -8,7 +8,7 @@ from typing import Any
 
 import psycopg
 import pytest
-from postgres_wire import SYNC, Wire, bind, describe, execute, letters, message, parse, query, served
+from postgres_wire import FLUSH, SYNC, Wire, bind, describe, execute, letters, message, parse, query, served
 from waiting import PATIENCE_S, until
 
 import phantomdb
@@ -212,6 +212,15 @@ def test_a_waiting_change_can_be_cancelled(port: int, begun: Callable[[], Wire],
         assert other.ask(message(b"", CANCEL + second.key)) == []
     assert second.ask()[0].fields["C"] == "57014"
     assert [ask(second, "simple", *one) for one in [("ROLLBACK",), (ADD, 1, 2), (READ, 2)]] == [[], [], [1]]
+
+
+def test_a_batch_can_be_cancelled_between_its_statements(db: phantomdb.Database, port: int, wire: Wire) -> None:
+    step = request("unnamed", ADD, 1, 1).removesuffix(SYNC)
+    assert letters(wire.ask(step, FLUSH, step[:3], until="CE")) == "12nC"
+    with closing(Wire(port)) as other:
+        assert other.ask(message(b"", CANCEL + wire.key)) == []
+    assert [answer.fields["C"] for answer in wire.ask(step[3:], SYNC) if answer.letter == "E"] == ["57014"]
+    assert ask(wire, "simple", READ, 1) == [0]
 
 
 def test_a_long_wait_is_listed_and_a_deadlock_is_found(db: phantomdb.Database, begun: Callable[[], Wire]) -> None:

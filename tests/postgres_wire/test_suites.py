@@ -93,7 +93,7 @@ def test_asyncpg_sample(run: Run) -> None:
 
 
 def test_asyncpg(run: Run) -> None:
-    assert run("asyncpg", *OF_ASYNCPG) > 255
+    assert run("asyncpg", *OF_ASYNCPG) > 263
 
 
 @pytest.mark.sample
@@ -102,7 +102,7 @@ def test_psycopg2_sample(run: Run) -> None:
 
 
 def test_psycopg2(run: Run) -> None:
-    assert run("psycopg2", "tests") > 630
+    assert run("psycopg2", "tests") > 642
 
 
 @pytest.mark.sample

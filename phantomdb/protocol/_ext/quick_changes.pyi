@@ -1,4 +1,5 @@
 """Changes that need no thread of their own: begun while frames are read, answered once they are on disk."""
+from collections.abc import Callable
 from typing import Any, TypeAlias
 
 from phantomdb.core._ext.storage.engine import Engine
@@ -6,7 +7,7 @@ from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.protocol._ext.messagepack import Codec
 from phantomdb.protocol._ext.quick_answers import QuickAnswers
 
-_Begun: TypeAlias = tuple[tuple[int, int], tuple[QuickAnswers, Any, Any, bytes]]
+_Begun: TypeAlias = tuple[tuple[int, int], tuple[QuickAnswers, Any, Any, bytes] | Callable[[Exception | None], None]]
 
 class QuickChanges:
     """The changes of one connection. Each one that begins is added to `begun`, as ((index, end), (`answers`, `peer`,

@@ -106,7 +106,7 @@ class HostedPeer(WirePeer):
         if answer is not None:
             self._blocked = None
             self._quick_count += 1
-            self._host.end_wait()
+            self._host.note_request(False)
             self._go_on(answer)
         elif (obstacle := self._host.take_obstacle()) is not None:
             return obstacle

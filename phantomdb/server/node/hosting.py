@@ -55,7 +55,8 @@ class NodeHost:
         self._is_near = True                                 # False: a statement may have to ask another node
         self._session: Session | None = None
         self._running: Cancellation | None = None
-        self._waiting: Cancellation | None = None            # of a request that has waited for a row without a thread
+        # A cancellation also counts before and between the runs of one request, as in a batch or after a brief wait.
+        self._has_request = self._is_cancelled = False
         self._term: Term | None = None
         self._forget_term: Callable[[], object] = lambda: None
 
@@ -107,6 +108,7 @@ class NodeHost:
         def admitted() -> T:
             self._generation = generation
             self._require_node()
+            running.check()
             result = work()
             try:
                 client.set_in_transaction(session.in_transaction)
@@ -115,18 +117,18 @@ class NodeHost:
                 raise
             return result
 
-        session.within = self._running = running = self._waiting or Cancellation()
-        if client.is_closed or self.ending is not None:      # interrupt() may have met the earlier cancellation
+        session.within = self._running = running = Cancellation()
+        if client.is_closed or self.ending is not None or self._is_cancelled:    # interrupt() has come earlier
             running.cancel()
         try:
             return client.run(route, admitted, running, _KINDS[kind], self._may_hold_locks)
         except StatementCancelled:
-            self._waiting = None
+            self._is_cancelled = False
             if self.ending is None:
                 raise
             raise self.ending from None
         except PhantomError:
-            self._waiting = None
+            self._is_cancelled = False
             raise
         except Exception:
             log.exception("request", extra={"facts": {"protocol": client.protocol, "route": route}})
@@ -137,9 +139,14 @@ class NodeHost:
     def _may_hold_locks(self) -> bool:
         return self._session is not None and (self._session.in_transaction or self._session.holds_state)
 
+    def note_request(self, has_request: bool) -> None:
+        """Called when a request begins or goes on, and when it has been answered."""
+        if not self._has_request:
+            self._is_cancelled = False
+        self._has_request = has_request
+
     def settle(self) -> None:
         """Called when a conversation has answered: a transaction may have ended outside of run()."""
-        self._waiting = None
         if self._session is not None and not self._session.in_transaction:
             self._client.set_in_transaction(False)
 
@@ -159,11 +166,8 @@ class NodeHost:
         if obstacle is None or session.lock_timeout_s < EXACT_LOCK_S or (
                 session.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S:
             return None
-        self._waiting = self._waiting or Cancellation()
+        self.note_request(True)
         return obstacle
-
-    def end_wait(self) -> None:
-        self._waiting = None
 
     def begin(self) -> None:
         assert self._session is not None
@@ -237,9 +241,11 @@ class NodeHost:
         self._line.wake()
 
     def interrupt(self) -> None:
-        if (running := self._running or self._waiting) is not None:
-            running.cancel()
+        if self._has_request:
+            self._is_cancelled = True
             self._line.stop_waiting()
+        if (running := self._running) is not None:
+            running.cancel()
 
     def end(self, reason: PhantomError) -> None:
         """Has the conversation ended with this error, as soon as its request has. Any thread may call this."""

@@ -110,7 +110,9 @@ class HostedConversation:
 
     def receive(self, data: bytes) -> bytes:
         host, own = self._host, self._own
+        host.note_request(True)
         answer = own.receive(data) if host.ending is None else b""
+        host.note_request(own.pending_bytes > 0)
         host.settle()
         self.is_open = own.is_open and host.ending is None
         return answer + own.refusal(host.ending) if own.is_open and host.ending is not None else answer
