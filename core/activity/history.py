@@ -158,6 +158,8 @@ def _log(statement: Statement, session: Watched, backend: Origin) -> None:
         "query_id": str(texts.query_id(text))}
     if statement.error not in UNREADABLE:
         facts["query"] = text
+    if trace_id := texts.trace_id(backend.trace_parent):
+        facts["trace_id"] = trace_id
     if statement.error:
         event = "statement failed"
     elif statement.changes_definitions:

@@ -23,6 +23,7 @@ _VALUE = "\0"
 _SIGN = re.compile(r"([=<>(\[,] ?)-(?=\0)")
 _LIST = re.compile(r"(\bIN ?\(\0)(?: ?, ?\0)+", re.IGNORECASE)
 _ROWS = re.compile(r"(\(\0(?: ?, ?\0)*\))(?: ?, ?\1)+")
+_TRACE_PARENT = re.compile(r"[0-9a-f]{2}-([0-9a-f]{32})-")
 _RIGHTS = re.compile(r"GRANT|REVOKE|(CREATE|ALTER|DROP) (ROLE|USER|GROUP|POLICY|OWNED|DEFAULT PRIVILEGES)\b"
                      r"|ALTER TABLE .* ROW LEVEL SECURITY", re.IGNORECASE)
 
@@ -51,3 +52,8 @@ def printable(text: str) -> str:
 
 def changes_rights(text: str) -> bool:
     return _RIGHTS.match(text) is not None
+
+
+def trace_id(trace_parent: str) -> str:
+    """Of that header; empty if it has another form."""
+    return found[1] if (found := _TRACE_PARENT.match(trace_parent)) else ""

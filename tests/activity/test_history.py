@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from opentelemetry.sdk.trace.export import ConsoleSpanExporter
+from server_tools import served
 
 import phantomdb
 from phantomdb.core.activity import history
@@ -87,6 +89,19 @@ def test_the_log_has_codes_and_no_values(db: phantomdb.Database, caplog: pytest.
                   ("definition changed", "documents", "ok"), ("slow statement", "sql", "ok")]
     assert "secret" not in str(facts)
     assert not db.sql("SELECT * FROM pg_stat_statements WHERE query LIKE '%' || 'secret' || '%'").fetchall()
+
+
+def test_the_log_names_the_trace(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
+    log = logging.getLogger(history.LOGGER)
+    monkeypatch.setattr(log, "handlers", [caplog.handler])
+    monkeypatch.setattr(log, "propagate", False)
+    caplog.set_level(logging.INFO, history.LOGGER)
+    monkeypatch.setattr(ConsoleSpanExporter, "export", lambda *_: None)
+    with served(traces="console") as client:
+        for header in (f"00-{7:032x}-{9:016x}-01", "nonsense"):
+            client.post("/sql", json={"sql": "SELECT 1 / 0"}, headers={"traceparent": header})
+    assert [vars(record)["facts"].get("trace_id") for record in caplog.records
+            if record.msg == "statement failed"] == [f"{7:032x}", None]
 
 
 def test_changes_of_keys_are_logged(tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
