@@ -9,7 +9,6 @@ executors.
 """
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cache, partial
@@ -84,8 +83,8 @@ class Session(SessionState):
         if role is not Role.ADMIN:
             self._choose_executor()
         self._owns_transaction, self._make_routines = True, partial(SessionRoutines, ref(self))
-        self._savepoints: list[Savepoint] = []
-        self._later: list[BuildIndex] = []                   # indexes to be built after the commit
+        self._savepoints = []
+        self._later = []                                     # indexes to be built after the commit
         self._frontends: dict[str, Any] = {}
         self.has_row_work = False                            # the last attempt had a definition that works on rows
         self.is_repeated = False                             # `commits` makes the call again, after a conflict
@@ -225,13 +224,6 @@ class Session(SessionState):
         self.release_locks()
         return later
 
-    def _start(self, transaction: KeyTransaction) -> None:
-        self._transaction, self._owns_transaction = transaction, True
-        transaction._holder.pid, self.backend.transaction_started_s = self.backend.number, time.time()
-        self.all_rows = rows = self._all_rows_of(transaction)
-        self._stored_version, self.is_failed = rows.catalog.stored_version, False
-        self._savepoints.clear()
-
     def commit(self) -> None:
         """Commits; a failed transaction is rolled back instead, as in PostgreSQL. InvalidTransactionState: none is
         open."""
@@ -244,7 +236,8 @@ class Session(SessionState):
         later, self._later = self._later, []
         is_committed = False
         try:
-            self.backend.require_alive()
+            if self.backend.is_terminated:
+                self.backend.require_alive()
             self._check_deferred(rows)
             if self._temporary.at_commit and transaction.core.write_count:
                 self._end_temporary(rows)
@@ -268,21 +261,6 @@ class Session(SessionState):
                 raise InvalidTransactionState("this transaction is rolled back by the program that opened it")
             self._transaction.rollback()
             self._end()
-
-    def _end(self, is_committed: bool = False) -> None:
-        if is_committed and self.all_rows is not None and self._temporary.are_used:
-            self._keep_temporary(self.all_rows.catalog)
-        if self._settings_before is not None:
-            self._end_settings(is_committed)
-        self._transaction = self.all_rows = None
-        self.is_failed = False
-        self._savepoints.clear()
-        self._later.clear()
-        self.is_read_only = False
-        if self.cursors:
-            self._end_cursors(is_committed)
-        if self.advisory_holder.locks is not None:
-            self.release_locks(are_local=True)
 
     def _end_cursors(self, is_committed: bool) -> None:
         self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}

@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.tables.fields import KnownFields
-    from phantomdb.core.tables.row_triggers import Routines
     from phantomdb.core.tables.rows import RowTransaction
 
 ExecutorName = Literal["row", "vector"]
@@ -102,11 +101,11 @@ class SessionState(SessionFields):
         self.is_in_definer = False                           # a function with SECURITY DEFINER is running
         self.policy_values: dict[object, tuple[object, ...]] = {}            # computed from settings: core/access
         self.configuration = None                            # the frontend sets it
-        self.settings: dict[str, str] = {}
+        self.settings = {}
         self._temporary = TemporaryObjects(name)
         self.search_path = ("public",)
         self.statement_timeout_s = None
-        self.default_isolation: Isolation = "serializable"
+        self.default_isolation = "serializable"
         self.lock_timeout_s = LOCK_TIMEOUT_S                 # how long FOR UPDATE and LOCK TABLE wait
         self.only_executor = None                            # None: whichever fits
         self.is_read_only = False
@@ -116,20 +115,20 @@ class SessionState(SessionFields):
         self.within: Cancellation | None = None              # of the request that the statements belong to
         self.notices: list[str] = []                         # since the frontend has last cleared them
         # Of routines (session_routines.py):
-        self._make_routines: Callable[[RowTransaction], Routines] | None = None
+        self._make_routines = None
         self.depth = 0                                       # how many are running, one inside another
         self.trigger_depth: int = 0
         self.is_enclosed = False                             # the snapshot of a running statement must not move
         self.read_inside: set[int] | None = None             # collects the relations that they name
         self._locks_inside: set[Hashable] = set()            # taken by enclosed ones in the tries of a statement
         self._is_behind_lock = False                         # ... one of them after the snapshot of this try
-        self._transaction: KeyTransaction | None = None
+        self._transaction = None
         self.all_rows = None                                 # of the open transaction, whatever the role may see
         self._stored_version = 0                             # of the catalog in the store that it sees
         self._is_alone = False                               # a statement runs in a transaction of its own
         self.is_failed = False                               # a statement failed: only a rollback is possible
-        self.cursors: dict[str, Cursor] = {}
-        self._settings_before: SessionSettings | None = None             # at BEGIN; None: they are unchanged
+        self.cursors = {}
+        self._settings_before = None                                     # at BEGIN; None: they are unchanged
         self._settings_after: SessionSettings | None = None              # what a commit leaves, after SET LOCAL
         self.sequence_values: dict[int, int] = {}            # last taken, by sequence; 0: of any
         self.advisory_holder = AdvisoryHolder()
@@ -392,17 +391,6 @@ class SessionState(SessionFields):
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         """The rows as the transaction sees them. A Session gives those that its role may use."""
         return self._all_rows_of(transaction)
-
-    def _all_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
-        """All rows as the transaction sees them, with the temporary tables of this session. Raises NotLeader if the
-        session has lost advisory locks."""
-        if self.advisory_holder.locks is not None:
-            self.advisory_holder.require_locks()
-        rows = self.engine.tables.rows(transaction)
-        rows.make_routines = self._make_routines
-        if self._temporary.are_used:
-            rows.catalog = self._temporary.seen_with(rows.catalog)
-        return rows
 
     def renew(self, rows: RowTransaction) -> None:
         """Called before a statement: at "read committed" it moves the snapshot to the newest commit."""

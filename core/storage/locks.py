@@ -152,6 +152,8 @@ class LockTable:
     def release_all(self, owner: LockOwner) -> None:
         """Releases everything that `owner` holds or waits for. Calling it again, or for an owner without locks, is
         harmless."""
+        if not self._locks:                                  # then nobody waits either
+            return
         with self._mutex:
             waiter = self._waiting.get(owner)
             if waiter is not None:

@@ -19,8 +19,12 @@ cdef class SessionFields:
     cdef public RowsFields all_rows
     cdef public BackendFields backend
     cdef public object engine, scope, configuration, only_executor, statement_timeout_s, commits, lone_changes
-    cdef public object _stored_version
-    cdef public bint may_write, is_read_only, is_failed, is_enclosed
+    cdef public object settings, default_isolation, advisory_holder, cursors
+    cdef public object _transaction, _stored_version, _temporary, _make_routines, _settings_before
+    cdef public list _savepoints, _later
+    cdef public Py_ssize_t depth
+    cdef public bint may_write, is_read_only, is_failed, is_enclosed, _owns_transaction
+    cdef RowsFields new_rows(self, transaction)
 
 cdef class AttemptFields:
     cdef readonly SessionFields caller

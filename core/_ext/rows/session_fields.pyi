@@ -6,16 +6,20 @@ from typing import Any
 from phantomdb.core._ext.rows.writes import LoneChanges
 from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.activity.backends import Backend
+from phantomdb.core.advisory_locks import AdvisoryHolder
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.sequences import SequenceStore
+from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.query.context import Configuration
 from phantomdb.core.query.engine import QueryEngine
-from phantomdb.core.query.session_state import Commits, ExecutorName, SessionState
+from phantomdb.core.query.session import Savepoint
+from phantomdb.core.query.session_state import Commits, Cursor, ExecutorName, SessionSettings, SessionState
 from phantomdb.core.roles import AnyRole
-from phantomdb.core.storage.transactions import KeyTransaction
+from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.tables.layout_cache import LayoutCache
 from phantomdb.core.tables.row_triggers import Routines
 from phantomdb.core.tables.rows import ConstraintModes, PendingChecks, RowTransaction
+from phantomdb.core.tables.temporary import TemporaryObjects
 
 class RowsFields:
     """The base of RowTransaction."""
@@ -64,7 +68,26 @@ class SessionFields:
     is_read_only: bool
     is_failed: bool
     is_enclosed: bool
+    settings: dict[str, str]
+    default_isolation: Isolation
+    advisory_holder: AdvisoryHolder
+    cursors: dict[str, Cursor]
+    depth: int
+    _transaction: KeyTransaction | None
+    _owns_transaction: bool
     _stored_version: int
+    _temporary: TemporaryObjects
+    _make_routines: Callable[[RowTransaction], Routines] | None
+    _settings_before: SessionSettings | None
+    _savepoints: list[Savepoint]
+    _later: list[BuildIndex]
+    def _all_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
+        """All rows as the transaction sees them, with the temporary tables of this session. Raises NotLeader if the
+        session has lost advisory locks."""
+    def _start(self, transaction: KeyTransaction) -> None:
+        """Makes it the open transaction of a Session."""
+    def _end(self, is_committed: bool = False) -> None:
+        """Called by a Session after the commit or rollback: ends what lasts as long as a transaction."""
 
 class AttemptFields:
     """The base of Attempt."""

@@ -8,6 +8,8 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stddef cimport size_t
 
+from time import time as _time
+
 from ..storage.hashing cimport key_hash
 from ..storage.read_set cimport read_set_begin_range
 from ..storage.status cimport raise_status
@@ -97,7 +99,40 @@ cdef class RowsFields:
 
 @cython.auto_pickle(False)
 cdef class SessionFields:
-    """SessionState says what they mean."""
+    """SessionState says what they mean. The methods set and reset those of the open transaction."""
+
+    cdef RowsFields new_rows(self, transaction):
+        cdef RowsFields rows
+        if self.advisory_holder.locks is not None:
+            self.advisory_holder.require_locks()
+        rows = <RowsFields?> self.engine.tables.rows(transaction)
+        rows.make_routines = self._make_routines
+        if self._temporary.are_used:
+            rows.catalog = self._temporary.seen_with(rows.catalog)
+        return rows
+
+    def _all_rows_of(self, transaction):
+        return self.new_rows(transaction)
+
+    def _start(self, transaction):
+        self._transaction, self._owns_transaction = transaction, True
+        transaction._holder.pid, self.backend.transaction_started_s = self.backend.number, _time()
+        self.all_rows = self.new_rows(transaction)
+        self._stored_version, self.is_failed = self.all_rows.catalog.stored_version, False
+        del self._savepoints[:]
+
+    def _end(self, bint is_committed=False):
+        if is_committed and self.all_rows is not None and self._temporary.are_used:
+            self._keep_temporary(self.all_rows.catalog)
+        if self._settings_before is not None:
+            self._end_settings(is_committed)
+        self._transaction = self.all_rows = None
+        self.is_failed = self.is_read_only = False
+        del self._savepoints[:], self._later[:]
+        if self.cursors:
+            self._end_cursors(is_committed)
+        if self.advisory_holder.locks is not None:
+            self.release_locks(are_local=True)
 
 
 @cython.auto_pickle(False)

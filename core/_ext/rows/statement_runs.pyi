@@ -44,13 +44,16 @@ class StatementRun(RunCounter):
     fences: tuple[bytes, ...]
     version_row: bytes
     def is_for(self, catalog: Catalog) -> bool: ...
-    def without_rows(self) -> Result:
-        """A result that has only the tag."""
     def counted(self, session: SessionState, parameters: Sequence[Any]) -> Result | None:
         """run() for a client's statement, which pg_stat_statements counts."""
     def counted_read(self, session: SessionState, read: Callable[..., object], core: TransactionCore | None,
                      parameters: Sequence[Any], version: bytes | None) -> object:
         """The same for a caller that needs no Result, and calls the `read` of a ReadRun itself."""
+
+class ControlRun(StatementRun):
+    """Does what its tag says."""
+
+    def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
 
 class ReadRun(StatementRun):
     """Runs `read`."""

@@ -3,6 +3,7 @@
     RunCounter                   counts its runs for pg_stat_statements
     KnownTexts                   from a text to its fast statement
     ReadRun, QueryRun, ChangeRun test the session and its transaction, read or change, make the Result
+    ControlRun                   BEGIN, COMMIT and ROLLBACK
     ValuesChange, KeyChange,     the `apply` of a change: from parameters to the source rows of the row writer
     ScanChange
     GuardedRun                   puts the values that policies need before the parameters of another statement
@@ -135,7 +136,20 @@ cdef class StatementRun(RunCounter):
         result.tag, result.row_count, result.described = self.tag, count, self.described
         return result
 
-    def without_rows(self):
+
+cdef class ControlRun(StatementRun):
+    """Does what its tag says."""
+
+    def run(self, SessionFields session not None, parameters):
+        cdef bint begins = self.tag == "BEGIN"
+        if parameters or session.is_failed or session.depth or (session.all_rows is None) != begins:
+            return None
+        if begins:
+            session.begin()
+        elif self.tag == "COMMIT":
+            session.commit()
+        else:
+            session.rollback()
         return self.result((), (), None, -1)
 
 
