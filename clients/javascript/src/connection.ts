@@ -10,6 +10,7 @@ import { decode, encode } from "./values.js";
 const VERSION = 2; // of the protocol
 const CONNECT_MS = 10_000;
 const PING_MS = 250, PONG_MS = 750;
+const HOLDS_STATE = 4, NEW_ROUTES = 32; // bits of an answer's state
 
 export interface CallOptions {
   /** Stops the call on the server; its promise is rejected with `statement_cancelled`. */
@@ -23,6 +24,7 @@ export interface About {
   leader?: string | null;
   /** The nodes that do not answer it. */
   down?: (string | null)[];
+  is_spread?: boolean;
 }
 
 /** What SET has changed in a session. */
@@ -39,6 +41,9 @@ export class Connection {
   readonly texts = new Map<string, { number: number; names: string[] }>(); // statements that the server knows
   isOpen = true;
   state = 0; // 1: in a transaction that SQL has begun; 2: in one that has failed
+  holdsState = false; // temporary tables, locks or cursors
+  hasNewRoutes = false; // the server has said that tables are spread, or that their leaders have changed
+  address: string | undefined; // as its node names itself
   settings: Settings = {}; // that the session began with
   newSettings: Settings | undefined; // once a statement has changed them
   /** Resolves when it has ended: with the reason, or with nothing if the client closed it. */
@@ -74,7 +79,10 @@ export class Connection {
       this.socket.connect(endpoint);
       const { session, settings } = this;
       const greeting = { version: VERSION, key, database, unreachable, ...(session && { session, settings }) };
-      return (await this.ask(0, "hello", [greeting]))[1] as About;
+      const about = (await this.ask(0, "hello", [greeting]))[1] as About;
+      this.address = about.address;
+      this.hasNewRoutes = about.is_spread ?? false;
+      return about;
     } catch (error) {
       if (isLost(error)) this.lose(error as PhantomError);
       else this.close();
@@ -159,7 +167,10 @@ export class Connection {
       this.waiting.get(number)?.reject(new PhantomError(fields));
     } else {
       if (answer[0] === "rows") {
-        this.state = (answer[8] as number) & 3;
+        const state = answer[8] as number;
+        this.state = state & 3;
+        this.holdsState = (state & HOLDS_STATE) !== 0;
+        this.hasNewRoutes ||= (state & NEW_ROUTES) !== 0;
         this.newSettings = answer[10] as Settings | undefined ?? this.newSettings;
       }
       this.waiting.get(number)?.resolve(answer);

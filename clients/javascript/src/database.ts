@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 
 import type { Connection } from "./connection.js";
 import { isLost, type PhantomError } from "./errors.js";
-import { Pool } from "./pool.js";
+import { Pool, type UseOptions } from "./pool.js";
 import { Speaker, type Parameters, type Row } from "./speaker.js";
 import { changes, documentEvents, live, type LiveUpdate, type RowBatch, type Subscription } from "./subscriptions.js";
 import { targetOf } from "./target.js";
@@ -38,8 +38,8 @@ export class Database extends Speaker {
   constructor(private readonly pool: Pool) { super(); }
 
   /** @internal */
-  override use<T>(work: (connection: Connection) => Promise<T>, keeps?: (result: T) => boolean): Promise<T> {
-    return this.pool.use(work, keeps);
+  override use<T>(work: (connection: Connection) => Promise<T>, options?: UseOptions<T>): Promise<T> {
+    return this.pool.use(work, options);
   }
 
   /** @internal */

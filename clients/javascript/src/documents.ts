@@ -58,6 +58,8 @@ export type Operation<D> =
   | { deleteOne: { filter: Filter } }
   | { deleteMany: { filter: Filter } };
 
+const OF_ONE = /_one(_|$)/; // the methods whose first argument names one document
+
 /** Names as the protocol has them: arrayFilters -> array_filters. */
 function named(options: object): Record<string, unknown> {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
@@ -75,7 +77,7 @@ export class Cursor<D> implements AsyncIterable<D> {
   async *[Symbol.asyncIterator](): AsyncIterator<D> {
     const [name, ...parts] = this.call;
     const [connection, answer] = await this.speaker.use(
-      async (used) => [used, await used.call(name, parts)] as const, ([, reply]) => reply[2] !== null);
+      async (used) => [used, await used.call(name, parts)] as const, { keeps: ([, reply]) => reply[2] !== null });
     let [, page, rest] = answer as [string, D[], number | null];
     try {
       yield* page;
@@ -103,8 +105,10 @@ export class Collection<D extends object = Record<string, any>> {
   constructor(private readonly speaker: Speaker, readonly name: string) {}
 
   private async call(method: string, parts: unknown[], options: object = {}): Promise<any> {
+    const id = OF_ONE.test(method) ? (parts[0] as Filter | undefined)?._id : undefined;
+    const subject = id === undefined ? undefined : { call: "collection_route" as const, name: this.name, values: [id] };
     const [, result] = await this.speaker.use(
-      (connection) => connection.call("documents", [this.name, method, parts, named(options)]));
+      (connection) => connection.call("documents", [this.name, method, parts, named(options)]), { subject });
     return result instanceof Named ? result.fields : result;
   }
 

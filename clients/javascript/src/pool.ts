@@ -1,20 +1,30 @@
 import type { Connection } from "./connection.js";
 import { isLost, PhantomError } from "./errors.js";
+import { Routes, type Subject } from "./routes.js";
 import { Servers } from "./servers.js";
 import type { Target } from "./target.js";
 
 const STATEMENTS_MAX = 10; // at a time; others wait for their turn
 const BEGIN = "BEGIN was rolled back, since other statements may run on another connection: use transaction()";
 
+export interface UseOptions<T> {
+  /** Whether the caller keeps the connection afterwards, and must then giveBack() it. */
+  keeps?: (result: T) => boolean;
+  /** Of a call that may be about one row of a spread table. */
+  subject?: Subject | undefined;
+}
+
 /** The connections of one client. Each transaction, subscription and unfinished cursor holds one. */
 export class Pool {
   private readonly servers: Servers;
+  private readonly routes: Routes;
   private readonly idle: Connection[] = [];
   private readonly queue: (() => void)[] = [];
   private running = 0;
 
   constructor(target: Target) {
     this.servers = new Servers(target);
+    this.routes = new Routes(target);
   }
 
   get isClosed(): boolean { return this.servers.isClosed; }
@@ -28,18 +38,26 @@ export class Pool {
     return this.servers.connect();
   }
 
-  giveBack(connection: Connection): void {
-    if (connection.state) connection.close(); // the server rolls back
-    if (connection.isOpen) this.idle.push(connection);
+  private async takeFor(subject: Subject): Promise<Connection> {
+    const home = await this.take();
+    const node = await this.routes.nodeFor(home, subject);
+    if (!node) return home;
+    this.giveBack(home);
+    return await node.take(this.servers.settings) ?? this.take();
   }
 
-  /** Runs calls outside a transaction; `work` is repeated if the server is lost. `keeps` says whether the caller keeps
-   * the connection afterwards. */
-  async use<T>(work: (connection: Connection) => Promise<T>, keeps?: (result: T) => boolean): Promise<T> {
+  giveBack(connection: Connection): void {
+    this.routes.learn(connection);
+    if (connection.state) connection.close(); // the server rolls back
+    if (connection.isOpen) (this.routes.idleOf(connection) ?? this.idle).push(connection);
+  }
+
+  /** Runs calls outside a transaction; `work` is repeated if the server is lost. */
+  async use<T>(work: (connection: Connection) => Promise<T>, { keeps, subject }: UseOptions<T> = {}): Promise<T> {
     if (this.running >= STATEMENTS_MAX) await new Promise<void>((resolve) => this.queue.push(resolve));
     else this.running++;
     try {
-      let connection = await this.take();
+      let connection = await (subject ? this.takeFor(subject) : this.take());
       for (const last = connection.last; ;) {
         let isKept = false;
         try {
@@ -77,5 +95,6 @@ export class Pool {
 
   close(): void {
     this.servers.close();
+    this.routes.close();
   }
 }

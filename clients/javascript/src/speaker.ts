@@ -1,5 +1,6 @@
 import type { CallOptions, Connection } from "./connection.js";
 import { Collection } from "./documents.js";
+import type { UseOptions } from "./pool.js";
 import { defined } from "./values.js";
 
 export type Parameters = readonly unknown[] | Record<string, unknown>;
@@ -36,14 +37,16 @@ export function objectOf(names: string[], row: unknown[]): Row {
 
 /** What a database and a transaction have in common. */
 export abstract class Speaker {
-  /** @internal `keeps` says whether the caller keeps the connection, and must then giveBack() it. */
-  abstract use<T>(work: (connection: Connection) => Promise<T>, keeps?: (result: T) => boolean): Promise<T>;
+  /** @internal */
+  abstract use<T>(work: (connection: Connection) => Promise<T>, options?: UseOptions<T>): Promise<T>;
   /** @internal */
   abstract giveBack(connection: Connection): void;
 
   /** Runs SQL; parameters for each `?` (or `$1`), or by name for `:name`. */
   sql<R = Row>(text: string, parameters: Parameters = [], options?: CallOptions): Promise<Result<R>> {
-    return this.use((connection) => sql<R>(connection, text, defined(parameters) as Parameters, options));
+    const values = defined(parameters) as Parameters;
+    const subject = Array.isArray(values) && values.length ? { call: "route" as const, name: text, values } : undefined;
+    return this.use((connection) => sql<R>(connection, text, values, options), { subject });
   }
 
   /** Runs a GraphQL operation. */

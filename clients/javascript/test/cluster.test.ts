@@ -1,39 +1,18 @@
 /** The client against three nodes whose leader changes. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { rm } from "node:fs/promises";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
 
 import { Connection } from "../src/connection.js";
 import { lost } from "../src/errors.js";
 import { connect, type Database } from "../src/index.js";
-import { newFolder, serve, type Server } from "./server.js";
+import { cluster, newFolder, serve, settled, type Server } from "./server.js";
 
 const GUARD = { timeout: 120_000 };
 const servers: Server[] = [];
 let folder: string;
 let db: Database;
-
-interface Node { address: string; role: string; is_alive: boolean }
-
-async function cluster(...words: string[]): Promise<string> {
-  const url = `phantomdb://${servers.map(({ url }) => new URL(url).host).join(",")}`;
-  const command = ["-m", "phantomdb.cli", "cluster", words[0]!, url, ...words.slice(1)];
-  return (await promisify(execFile)(process.env.PYTHON ?? "python3", command)).stdout;
-}
-
-/** The leader, once all three vote. */
-async function settled(): Promise<Server> {
-  for (;; await sleep(200)) {
-    const { nodes } = JSON.parse(await cluster("status", "--json").catch(() => '{"nodes": []}')) as { nodes: Node[] };
-    const leader = nodes.find(({ role }) => role === "leader");
-    if (leader && nodes.filter(({ role, is_alive }) => is_alive && role !== "learner").length === 3) {
-      return servers.find(({ url }) => url.endsWith(leader.address))!;
-    }
-  }
-}
 
 before(async () => {
   folder = await newFolder();
@@ -50,7 +29,7 @@ after(async () => {
 });
 
 test("any node leads to the leader", GUARD, async () => {
-  await settled();
+  await settled(servers);
   for (const { url } of [...servers, { url: servers[1]!.url.replace("//", "//127.0.0.1:1,") }]) {
     const other = await connect(url);
     assert.deepEqual((await other.sql("SELECT 1")).values, [[1]]);
@@ -59,7 +38,7 @@ test("any node leads to the leader", GUARD, async () => {
 });
 
 test("a follower keeps a client that cannot reach the leader", GUARD, async () => {
-  const leader = await settled(), { hello } = Connection.prototype;
+  const leader = await settled(servers), { hello } = Connection.prototype;
   Connection.prototype.hello = function (this: Connection, ...given) {
     if (!leader.url.endsWith(this.server.name)) return hello.apply(this, given);
     return this.ended.then(() => Promise.reject(lost("no packet comes back")));
@@ -75,14 +54,14 @@ test("a follower keeps a client that cannot reach the leader", GUARD, async () =
 });
 
 const changes: Record<string, (leader: Server) => Promise<unknown>> = {
-  transfer: () => cluster("transfer"),
+  transfer: () => cluster(servers, "transfer"),
   silence: async (leader) => leader.signal("SIGSTOP"),
   kill: (leader) => leader.stop("SIGKILL"),
 };
 
 for (const [name, change] of Object.entries(changes)) {
   test(`it goes on after a ${name}`, GUARD, async (context) => {
-    const leader = await settled();
+    const leader = await settled(servers);
     await db.sql(`CREATE TABLE ${name} (n integer)`);
     const batches = db.changes([name]), events = db.watch(`${name}_notes`), live = db.live(`SELECT n FROM ${name}`);
     await live.next();

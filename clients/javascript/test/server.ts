@@ -1,8 +1,10 @@
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 
 export interface Server {
   url: string;
@@ -35,4 +37,25 @@ export async function serve(folder: string, port = "0", ...more: string[]): Prom
     }
   }
   throw new Error("the server has not started");
+}
+
+interface Node { address: string; role: string; is_alive: boolean }
+
+/** `phantomdb cluster`. */
+export async function cluster(servers: Server[], ...words: string[]): Promise<string> {
+  const url = `phantomdb://${servers.map(({ url }) => new URL(url).host).join(",")}`;
+  const command = ["-m", "phantomdb.cli", "cluster", words[0]!, url, ...words.slice(1)];
+  return (await promisify(execFile)(process.env.PYTHON ?? "python3", command)).stdout;
+}
+
+/** The leader, once all three vote. */
+export async function settled(servers: Server[]): Promise<Server> {
+  for (;; await sleep(200)) {
+    const status = await cluster(servers, "status", "--json").catch(() => '{"nodes": []}');
+    const { nodes } = JSON.parse(status) as { nodes: Node[] };
+    const leader = nodes.find(({ role }) => role === "leader");
+    if (leader && nodes.filter(({ role, is_alive }) => is_alive && role !== "learner").length === 3) {
+      return servers.find(({ url }) => url.endsWith(leader.address))!;
+    }
+  }
 }
