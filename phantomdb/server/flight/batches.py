@@ -37,10 +37,24 @@ def _arrow_type(type_: Type) -> pa.DataType:
 def batches_of(rows: RowStream, schema: pa.Schema) -> Iterator[pa.RecordBatch]:
     """Raises the errors of the statement, and NumericTooWide."""
     # A C stream would pass on only the text of an error.
-    for batch in rows.batches() if hasattr(rows, "batches") else pa.RecordBatchReader.from_stream(rows):
+    for batch in _joined(rows.batches() if hasattr(rows, "batches") else pa.RecordBatchReader.from_stream(rows)):
         if len(schema):
             batch = pa.RecordBatch.from_arrays(list(map(_fitted, batch.columns, schema)), schema=schema)
         yield from pieces_of(batch)
+
+
+def _joined(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+    """The executor streams small batches, and a message costs more than a copy."""
+    waiting: list[pa.RecordBatch] = []
+    size = 0
+    for batch in batches:
+        if waiting and size + batch.nbytes > BATCH_BYTES:
+            yield waiting[0] if len(waiting) == 1 else pa.concat_batches(waiting)
+            waiting, size = [], 0
+        waiting.append(batch)
+        size += max(batch.nbytes, batch.num_rows)            # a batch of NULLs may have no bytes
+    if waiting:
+        yield waiting[0] if len(waiting) == 1 else pa.concat_batches(waiting)
 
 
 def _fitted(column: pa.Array, field: pa.Field) -> pa.Array:
