@@ -140,8 +140,8 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         function take turns across all programs, and other transactions wait for them unless they are slow."""
         attempts = Attempts(self._pool.turns, function, timeout_s)
         while True:
-            transaction = RemoteTransaction(self._pool, self._source, isolation, *attempts.turn())
-            with attempts, transaction:
+            with attempts, RemoteTransaction(self._pool, self._source, isolation, *attempts.turn()) as transaction:
+                attempts.note_begun()
                 return function(transaction)
 
     def live(self, text: str, parameters: Parameters = ()) -> RemoteSubscription[LiveUpdate]:

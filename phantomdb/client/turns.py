@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import time
 from collections.abc import Callable
+from math import inf
 from typing import Any
 
 from phantomdb.core.bounded import Bounded
@@ -46,6 +47,10 @@ class Attempts:
         return int.from_bytes(digest, "big", signed=True), self._name not in self._turns.slow
 
     def __enter__(self) -> None:
+        self._began_s = inf
+
+    def note_begun(self) -> None:
+        """The attempt has its turn; the wait for that does not make a function slow."""
         self._began_s = time.monotonic()
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:

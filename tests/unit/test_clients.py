@@ -42,6 +42,8 @@ from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.protocol.transport import Transport, within
 from phantomdb.protocol.values import packed
 from phantomdb.server.node.loop import NodeServer
+from phantomdb.server.node.quick import QuickCalls
+from phantomdb.server.node.session_calls import SessionCalls
 
 
 @pytest.fixture(params=["open", "connect"])
@@ -463,6 +465,27 @@ def test_a_key_counts_until_it_is_removed(tmp_path: Path) -> None:
             with pytest.raises(Unauthorized):
                 db.sql("SELECT * FROM item")
         server.close()
+
+
+def test_run_repeats_a_conflict_at_its_turn(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A definition may change while it waits."""
+    def begin_at_third(calls: SessionCalls, *arguments: Any) -> Any:
+        begun.append(arguments)
+        if len(begun) % 3:
+            raise RetryableConflict
+        return begin(calls, *arguments)
+
+    async def awaited() -> int:
+        async with phantomdb.aio.connect(url) as client:
+            return await client.run(lambda _: asyncio.sleep(0, 2))
+
+    begun, begin = list[object](), SessionCalls.call_begin
+    monkeypatch.setattr(SessionCalls, "call_begin", begin_at_third)
+    monkeypatch.setattr(QuickCalls, "_begin", lambda *_: None)
+    with shared_database() as url, phantomdb.connect(url) as db:
+        assert db.run(lambda _: 1) == 1
+        assert asyncio.run(awaited()) == 2
+    assert len(begun) == 6
 
 
 def test_a_function_that_has_met_others_takes_turns(tmp_path: Path) -> None:

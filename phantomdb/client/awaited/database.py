@@ -190,8 +190,9 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         """Awaits `function(txn)` in a transaction, and retries after a conflict, like run() of phantomdb.connect()."""
         attempts = Attempts(self._pool.turns, function, timeout_s)
         while True:
-            transaction = await self.transaction(isolation=isolation)._begin(*attempts.turn())
             with attempts:
+                transaction = await self.transaction(isolation=isolation)._begin(*attempts.turn())
+                attempts.note_begun()
                 async with transaction:
                     return await function(transaction)
 
