@@ -14,17 +14,21 @@ the catalog as of the batch is read; a feed that has fallen behind the retention
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
-from phantomdb.core.storage.feed import Batch, batches_of, open_feed
+from phantomdb.core.storage.feed import Batch, Feed, batches_of, open_feed
 from phantomdb.core.tables.index_layout import ID_BYTES, Row
+from phantomdb.core.tables.old_rows import OldRows
 from phantomdb.core.tables.rows import HIDDEN, TableStore
 from phantomdb.core.values import Value
+
+if TYPE_CHECKING:
+    from phantomdb.core.storage.spread.feed import SpreadFeed
 
 
 class RowChange(NamedTuple):
@@ -59,7 +63,7 @@ def watch_rows(tables: TableStore, wanted: Collection[int] | None = None, since:
     waits for ever. FeedLost: `since`, or the reader, is too far back."""
     cursor = open_feed(tables.store, ROWS_PREFIX, since, wanted=lambda _until: wanted)
     try:
-        decoder = RowDecoder(tables, wanted, with_old, cursor.position_ts if since is None else since)
+        decoder = RowDecoder(tables, cursor, wanted, with_old, cursor.position_ts if since is None else since)
     except SnapshotTooOld:
         cursor.close()
         raise FeedLost from None
@@ -81,14 +85,20 @@ def _decoded(decoder: RowDecoder, batches: Iterator[Batch]) -> Iterator[RowBatch
 
 class RowDecoder:
     """A decoder has a current timestamp, with the catalog and, on request, the rows as of it. SnapshotTooOld: they can
-    no longer be read. `wanted` may change from batch to batch."""
+    no longer be read. `wanted` may change from batch to batch. It gets all batches of `feed`."""
 
-    def __init__(self, tables: TableStore, wanted: Collection[int] | None, with_old: bool, timestamp: int) -> None:
+    def __init__(self, tables: TableStore, feed: Feed, wanted: Collection[int] | None, with_old: bool, timestamp: int
+                 ) -> None:
         self._tables, self.wanted = tables, None if wanted is None else frozenset(wanted)
         self._catalog_keys = KeySpace(tables.store.engine, CATALOG_PREFIX)
         self._row_keys = KeySpace(tables.store.engine, ROWS_PREFIX)
         self._catalog, self._version = self._catalog_as_of(timestamp)
         self._before = self._row_keys.snapshot_at(timestamp) if with_old else None
+        self._old_rows = OldRows(cast("SpreadFeed", feed), self._is_wanted) if hasattr(feed, "upcoming") else None
+
+    def _is_wanted(self, key: bytes) -> bool:
+        number = int.from_bytes(key[:ID_BYTES], "big")
+        return isinstance(self._catalog.get(number), Table) and (self.wanted is None or number in self.wanted)
 
     def close(self) -> None:
         if self._before is not None:
@@ -109,7 +119,8 @@ class RowDecoder:
         if before is not None:
             self._before = self._row_keys.snapshot_at(batch.timestamp)
         changes: dict[bytes, RowChange] = {}                 # by key; for a truncated table, by its id
-        for key, value, stop in batch.changes:
+        old_rows = self._old_rows if self._tables.store.engine.has_rules else None
+        for at, (key, value, stop) in enumerate(batch.changes):
             number = int.from_bytes(key[:ID_BYTES], "big")
             table = self._catalog.get(number)
             if not isinstance(table, Table):
@@ -126,10 +137,13 @@ class RowDecoder:
                 changes[key] = change._replace(new=new)
                 continue
             # Decode with the current layout: a column added since then has the value that older rows show.
-            record = None if before is None or key[:ID_BYTES] in changes else before.get(key)
+            record = None if before is None or key[:ID_BYTES] in changes else (
+                before.get(key) if old_rows is None else old_rows.get(before, batch.changes, at))
             changes[key] = RowChange(table, layout.keys.decode(key), None if record is None else layout.decode(
                 key, record), new)
         if before is None:
             return tuple(changes.values())
+        if self._old_rows is not None:
+            self._old_rows.note(batch.changes)
         before.close()                                       # inserted and deleted by one commit: never visible
         return tuple([change for change in changes.values() if change.key is None or change[2:] != (None, None)])

@@ -288,7 +288,7 @@ class _Reader:
     def __init__(self, tables: TableStore, wanted: Wanted) -> None:
         self._cursor = open_feed(tables.store, ROWS_PREFIX, None, wanted=wanted)
         self.position_ts, self.hurry = self._cursor.position_ts, self._cursor.hurry
-        self._decoder = RowDecoder(tables, (), True, self.position_ts)
+        self._decoder = RowDecoder(tables, self._cursor, (), True, self.position_ts)
 
     @property
     def reached_ts(self) -> int:

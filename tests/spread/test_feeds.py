@@ -15,6 +15,7 @@ from phantomdb.core.errors import FeedLost, FileAlreadyExists, SnapshotTooOld
 from phantomdb.core.storage.feed import Feed, open_feed
 from phantomdb.core.storage.spread import changes
 from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.tables import old_rows
 from phantomdb.core.tables.changes import watch_rows
 from phantomdb.core.tables.spreading import spread_tables
 from phantomdb.testing.local_groups import LocalGroups
@@ -140,3 +141,26 @@ def test_a_backup_is_an_ordinary_database_with_all_rows(db: phantomdb.Database) 
         with closing(LocalGroups(copy.store, 4)) as groups:
             spread_tables(copy.queries.tables)
             assert is_spread(counts(copy, groups, "account"), db.sql("SELECT count(*) FROM account").fetchone()[0])
+
+
+@pytest.mark.parametrize("rows_ahead", [3, 1024])
+def test_old_rows_are_fetched_for_many_commits_at_once(db: phantomdb.Database, groups: LocalGroups, rows_ahead: int,
+                                                       monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(old_rows, "ROWS_AHEAD", rows_ahead)
+    db.sql(SETUP)
+    start = db.timestamp
+    history(db, 1)
+    db.sql("DELETE FROM account WHERE id % 2 = 0")
+    history(db, 2)
+    db.sql("TRUNCATE account")
+    history(db, 3)
+    groups.requests.clear()
+    rows: dict[tuple[str, Any], Any] = {}
+    batches = list(watch_rows(db.queries.tables, None, start, with_old=True, timeout_s=0))
+    for change in (change for batch in batches for change in batch.changes):
+        if change.key is None:
+            rows = {key: row for key, row in rows.items() if key[0] != change.table.name}
+        else:
+            assert change.old == rows.get((change.table.name, change.key))
+            rows[change.table.name, change.key] = change.new
+    assert len(batches) == 182 and (rows_ahead == 3 or groups.requests["trip"] < 10)

@@ -11,10 +11,12 @@ one of them is down.
 """
 from __future__ import annotations
 
+import heapq
 import threading
 import time
 from collections import deque
 from contextlib import suppress
+from operator import itemgetter
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -30,7 +32,7 @@ from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, TreesMoved
 from phantomdb.core.storage.spread.rules import TABLES
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable, Collection, Iterator
 
     from phantomdb.core._ext.storage.feed import FeedCursor
     from phantomdb.core.storage.spread.routing import Routing
@@ -63,6 +65,7 @@ class SpreadFeed:
         self._changed, self._is_watching = threading.Event(), False
         self._next_round_s = 0.0
         self._is_closed = False
+        self.fetch_count = 0                                 # upcoming() only shrinks while this stays the same
         with self._rows.snapshot_at(0) as snapshot:
             self.position_ts = self._until = snapshot.timestamp if from_ts is None else min(from_ts, snapshot.timestamp)
             self._own = None if self._routing() else open_own()
@@ -116,6 +119,11 @@ class SpreadFeed:
             commit = self._next_of_round()
         return commit
 
+    def upcoming(self) -> Iterator[Write]:
+        """The writes of the commits that are fetched and not returned yet, the earliest first."""
+        for _, writes in heapq.merge(*[source.commits for source in self._sources.values()], key=itemgetter(0)):
+            yield from writes
+
     def _begin_round(self) -> None:
         if self._changed.is_set():
             self._changed, self._is_watching = threading.Event(), False
@@ -155,6 +163,7 @@ class SpreadFeed:
         """Asks all sources whose commits are used up."""
         routing, until = self._engine.routing, self._until
         assert routing is not None
+        self.fetch_count += 1
         routing.rules.trees_of(*_EVERYTHING, until)          # waits for large transactions to arrive in the root
         wanted = self._wanted(until)
         owners = routing.router.owners() if routing.rules.any_spread(wanted, self.position_ts) else b""
