@@ -5,7 +5,6 @@ encoding these for the network would cost more than the statement does.
 """
 cimport cython
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
-from libc.stddef cimport size_t
 
 from ..storage.batch cimport Operation, operation_get
 from ..storage.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE

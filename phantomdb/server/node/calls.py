@@ -106,7 +106,7 @@ class Calls(SessionCalls):
         self._numbers = itertools.count(1)
         self._identity: bytes | None = None                  # of a session that another connection may resume
         self._window = 1
-        self._quick = QuickCalls(self, peer.quick, server, peer)
+        self._quick = QuickCalls(self, peer.quick, server, peer, self.placement)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")}
 

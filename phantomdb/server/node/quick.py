@@ -29,6 +29,7 @@ from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.protocol._ext.quick_answers import QuickAnswers
+    from phantomdb.server.node.placement import Placement
     from phantomdb.server.node.server_state import ServerState
     from phantomdb.server.node.session_calls import SessionCalls
 
@@ -48,9 +49,10 @@ class QuickPeer(Protocol):
 class QuickCalls:
     """The quick path of one connection."""
 
-    def __init__(self, calls: SessionCalls, answers: QuickAnswers, server: ServerState, peer: QuickPeer) -> None:
+    def __init__(self, calls: SessionCalls, answers: QuickAnswers, server: ServerState, peer: QuickPeer,
+                 placement: Placement) -> None:
         self._calls, self._answers, self._across_nodes, self._peer = calls, answers, server.across_nodes, peer
-        self._store = calls.database.store
+        self._store, self._placement = calls.database.store, placement
         self._changes = QuickChanges(self._store.engine, self._answers, codec, peer, server.changes.begun, KV_PREFIX,
                                      RECEIPTS_PREFIX)
         self._session: Any = None                            # the Receipts that quick changes write to
@@ -75,7 +77,7 @@ class QuickCalls:
         answers.state, answers.generation_checked = calls.state, calls.generation_checked
         # Only at this level does a commit validate all that its statement has read.
         may_be_early = session.default_isolation == "serializable" and self._store.is_spread
-        answers.needs_only_tick = calls.placement.needs_only_tick if may_be_early else None
+        answers.needs_only_tick = self._placement.needs_only_tick if may_be_early else None
         answers.is_inside = inner is not None or session.all_rows is not None
         if not answers.is_inside:
             calls.client.set_in_transaction(False)
@@ -139,7 +141,7 @@ class QuickCalls:
         return is_begun or None
 
     def _begin_routed(self, call: list[Any], transaction: TransactionCore, answer: Wire, needs_tick: bool) -> bool:
-        term = self._calls.placement.bound_term
+        term = self._placement.bound_term
         if self._across_nodes is None or (term is not None and term.is_over):
             return False
         if needs_tick:                                       # a change of any right or definition must stop it
