@@ -150,7 +150,8 @@ def test_it_waits_for_its_tick_where_reads_are_not_validated(client: Client) -> 
 
 def test_a_batch_shares_its_rounds_and_may_outgrow_a_room(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     def led(node: Nearby) -> list[int]:
-        return [group for group in list(node.home.member.transactions.agent.leaderships.by_group) if group != ROOT]
+        leaderships = list(node.home.member.transactions.agent.leaderships.by_group.values())
+        return [leadership.group for leadership in leaderships if leadership.group != ROOT and leadership.ready.is_done]
 
     node = eventually(lambda: next(filter(led, cluster.nodes.values()), None))
     transactions, engine, group = node.home.member.transactions, node.home.database.store.engine, led(node)[0]
