@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.query.fast.prepared import PROVEN_CHANGES, PreparedQuery
+from phantomdb.core.query.fast.prepared import PreparedQuery
 from phantomdb.core.query.fast.queries import FastQuery
 from phantomdb.core.query.planning import figures
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -38,11 +38,13 @@ def test_a_query_leaves_the_vector_executor_when_its_table_has_shrunk(sql: SqlSe
     assert not query.is_for_vector
 
 
-def test_a_plan_that_reads_what_it_expects_outlasts_more_changes(sql: SqlSession) -> None:
+def test_a_plan_that_reads_what_it_expects_outlasts_more_changes(sql: SqlSession, monkeypatch: pytest.MonkeyPatch
+                                                                 ) -> None:
+    monkeypatch.setattr("phantomdb.core.query.fast.prepared.PROVEN_CHANGES", 50_000)
     query = prepared(sql, "SELECT sum(n) FROM t WHERE a = ?", (1,))
     first = query.row_plan()
     kept = []
-    for _ in range(PROVEN_CHANGES // 6000 + 2):
+    for _ in range(10):
         sql.execute("UPDATE t SET n = n + 1")
         kept.append(query.row_plan() is first)
     assert all(kept[:-2]) and not kept[-1]

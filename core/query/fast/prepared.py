@@ -34,7 +34,7 @@ Row = tuple[Any, ...]
 T = TypeVar("T")
 U = TypeVar("U")
 PREPARED_QUERIES = 1000                  # in the cache
-PROVEN_CHANGES = 50_000                  # of a table's rows up to which a plan's limit is extended
+PROVEN_CHANGES = 500_000                 # of a table's rows up to which a plan's limit is extended
 LEAST_STEP = 500                         # of such an extension, which grows with the table
 MOST_PASSED = 64                         # runs that skip the row executor after one that gave up, at most
 
