@@ -36,7 +36,8 @@ class Client:
     @classmethod
     def of(cls, options: Mapping[str, str], lease_s: float) -> Client:
         """Raises InvalidArgument and OSError."""
-        urls = tuple(url.strip() for url in options.get("url", "").split(","))
+        first, *others = (url.strip() for url in options.get("url", "").split(","))
+        urls = (first, *(url if "://" in url else f"{first.partition('://')[0]}://{url}" for url in others))
         if not all(url.startswith(("grpc://", "grpc+tls://")) for url in urls):
             raise InvalidArgument('the option "url" must be grpc://HOST:PORT or grpc+tls://HOST:PORT, with the port of '
                                   "`phantomdb serve --flight-port`; several have commas between them")

@@ -22,6 +22,15 @@ def quoted(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'
 
 
+def is_faithful_on_sail(filter_: spark.Filter) -> bool:
+    """Sail makes a pattern filter of a LIKE without its NOT, its wildcards or ILIKE's case, and leaves out a cast of
+    the column, which may round a number that is not whole."""
+    if isinstance(filter_, spark.Not):
+        return is_faithful_on_sail(filter_.child)
+    values = filter_.value if isinstance(filter_, spark.In) else [getattr(filter_, "value", None)]
+    return type(filter_) not in _PATTERNS and all(isinstance(value, int | str | None) for value in values)
+
+
 def condition_of(filter_: spark.Filter, types: Mapping[str, str]) -> str | None:
     """`types`: the SQL type of each column that may be filtered. None: Spark has to apply it."""
     if isinstance(filter_, spark.Not):

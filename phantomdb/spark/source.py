@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from difflib import get_close_matches
 
 import pyarrow as pa
 from pyarrow import flight
@@ -21,14 +22,23 @@ from pyspark.sql.types import StructType
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.spark.client import Client
-from phantomdb.spark.filters import condition_of, quoted
+from phantomdb.spark.filters import condition_of, is_faithful_on_sail, quoted
 
 READ_LEASE_S, WRITE_LEASE_S = 600.0, 3600.0                  # other stages may run between two tasks
+_OPTIONS = ("url", "password", "certificate", "database", "table", "query", "columns", "push_filters", "partitions",
+            "lease_s")
 _NAME = r'\s*("(?:[^"]|"")+"|[^\s".,;()]+)\s*'
 
 
 class PhantomSource(DataSource):
     """docs/spark.md has its options."""
+
+    def __init__(self, options: MutableMapping[str, str]) -> None:
+        """Spark may add options of its own, so only those are refused that look like ours."""
+        super().__init__(options)
+        for name in {name.lower() for name in options} - {*_OPTIONS}:
+            if meant := get_close_matches(name, _OPTIONS, 1, 0.8):
+                raise InvalidArgument(f'there is no option "{name}"; "{meant[0]}" is one')
 
     @classmethod
     def name(cls) -> str:
@@ -55,23 +65,24 @@ class Reader(DataSourceReader):
 
     def __init__(self, client: Client, query: str, schema: pa.Schema, takes_filters: bool) -> None:
         self._client, self._query, self._schema, self._takes_filters = client, query, schema, takes_filters
-        self._stored = {field.name: field for field in client.schema(query)}
-        if missing := [name for name in schema.names if name not in self._stored]:
-            raise InvalidArgument(f'there is no column "{missing[0]}"; there are {", ".join(self._stored)}')
+        stored = client.schema(query)
+        self._stored = {name: _column(stored, name) for name in schema.names}
         self._conditions: list[str] = []
 
     def pushFilters(self, filters: list[Filter]) -> Iterable[Filter]:    # noqa: N802 - Spark's name
         types = {field.name: stored.metadata[b"ARROW:FLIGHT:SQL:TYPE_NAME"].decode() for field in self._schema
                  if self._takes_filters and (stored := self._stored[field.name]).type == field.type}
-        conditions = [condition_of(filter_, types) for filter_ in filters]
+        conditions = [None if _is_sail() and not is_faithful_on_sail(filter_) else condition_of(filter_, types)
+                      for filter_ in filters]
         self._conditions = [condition for condition in conditions if condition]
         return [filter_ for filter_, condition in zip(filters, conditions, strict=True) if not condition]
 
     def partitions(self) -> Sequence[InputPartition]:
-        columns = ", ".join(quoted(name) + ("" if _is_known(self._stored[name].type) else "::text")
-                            for name in self._schema.names)
+        columns = ", ".join(f"{quoted(field.name)}{'' if _is_known(field.type) else '::text'} AS {quoted(name)}"
+                            for name, field in self._stored.items())
         where = f" WHERE {' AND '.join(self._conditions)}" if self._conditions else ""
-        return list(map(InputPartition, self._client.tickets(f"SELECT {columns} FROM ({self._query}\n) AS q{where}")))
+        query = f"SELECT * FROM (SELECT {columns} FROM ({self._query}) AS q) AS q{where}"
+        return list(map(InputPartition, self._client.tickets(query)))
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
         for batch in self._client.read(*partition.value):
@@ -114,6 +125,15 @@ def _is_sail() -> bool:
 def _arrow(schema: StructType | pa.Schema) -> pa.Schema:
     """Sail passes Arrow's."""
     return to_arrow_schema(schema, timezone="UTC") if isinstance(schema, StructType) else schema
+
+
+def _column(stored: pa.Schema, name: str) -> pa.Field:
+    """Spark's names ignore case. Raises InvalidArgument."""
+    found = [field for field in stored if field.name == name] or [
+        field for field in stored if field.name.lower() == name.lower()]
+    if len(found) != 1:
+        raise InvalidArgument(f'exactly one column must be named "{name}"; there are {", ".join(stored.names)}')
+    return found[0]
 
 
 def _is_known(type_: pa.DataType) -> bool:

@@ -50,8 +50,12 @@ def check(spark: SparkSession) -> None:
     assert accounts.filter("id < 4").count() == 3
     assert accounts.count() == 1000, "a filter stays with its own query"
     assert accounts.filter("id > 998").union(accounts).count() == 1002
-    few = read(spark, push_filters="true").schema("id int").load("account")
+    few = read(spark, push_filters="true").schema("ID int").load("account")
     assert few.filter("id > 4 AND id < 9 AND id % 5 = 2").collect() == [(7,)]
+    words = read(spark, query="SELECT unnest(ARRAY['a_b', 'axb', 'b']) AS t, 0.1::float8 AS f", push_filters="true")
+    for condition, count in {"t NOT LIKE 'a%'": 1, "t LIKE 'a_%'": 2, "t NOT LIKE '%b'": 0, "t ILIKE '%X%'": 1,
+                             "t = 'b' OR t = 'axb'": 2, "CAST(f AS float) = CAST(0.1 AS float)": 3}.items():
+        assert words.load().filter(condition).count() == count, condition
 
     every = read(spark, query="SELECT 'ä' AS t, 1.5::numeric(4, 2) AS n, ARRAY[1] AS a, interval '1 day' AS i, "
                               "timestamp '2020-01-01' AS m, timestamptz '2020-01-01 00:00Z' AS z;").load()

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from pathlib import Path
 
+import httpx
 import pyarrow as pa
 import pytest
 from adbc_driver_flightsql import dbapi
@@ -14,7 +15,7 @@ from flight_tools import adbc
 from protocols import Flight, Server, code_of
 from pyarrow import flight
 from server_tools import serving
-from waiting import until
+from waiting import PATIENCE_S, until
 
 from phantomdb.protocol import flight_sql
 
@@ -214,3 +215,9 @@ def test_serve_speaks_tls_and_ends_although_a_client_does_not_read(tmp_path: Pat
             assert process.wait() == 0
             with pytest.raises(flight.FlightError):
                 stream.read_all()
+
+
+def test_a_server_without_the_port_loads_nothing_of_it(tmp_path: Path) -> None:
+    absent = "import sys; sys.modules.update(dict.fromkeys(['pyarrow.flight', 'google.protobuf', 'pyspark']))"
+    with serving(tmp_path, "--node-port", "0", before=absent) as (_, url):
+        assert httpx.post(f"{url}/sql", json={"sql": "SELECT 1"}, timeout=PATIENCE_S).json()["rows"] == [[1]]

@@ -8,18 +8,19 @@ from typing import Any
 
 import pyarrow as pa
 import pytest
-from flight_tools import ACCOUNTS, BANK, TOTAL, adbc, transfers
-from servers import Server, are_equal, eventually, spread
+from adbc_driver_flightsql import dbapi
+from flight_tools import ACCOUNTS, BANK, TOTAL, adbc, run, transfers
+from servers import Server, are_equal, eventually, spread, status
 
 import phantomdb
 from phantomdb.spark import client as spark_client
 
-pytestmark = [pytest.mark.long, pytest.mark.sample]
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture
 def nodes(tmp_path: Path) -> Iterator[dict[str, Server]]:
-    """By their URLs of Flight SQL; the first leads the root."""
+    """By their URLs of Flight SQL."""
     started: dict[str, Server] = {}
     with ExitStack() as stack:
         for number in (1, 2, 3):
@@ -32,6 +33,7 @@ def nodes(tmp_path: Path) -> Iterator[dict[str, Server]]:
         yield started
 
 
+@pytest.mark.sample
 def test_a_node_is_killed_between_two_batches(nodes: dict[str, Server], monkeypatch: pytest.MonkeyPatch) -> None:
     urls = list(nodes)
     client = spark_client.Client.of({"url": ",".join(urls), "partitions": "3"}, 600)
@@ -65,3 +67,26 @@ def test_a_node_is_killed_between_two_batches(nodes: dict[str, Server], monkeypa
     assert sum(row["balance"] for row in rows) == TOTAL
     with adbc(urls[1], "none", partitions=3) as (_, cursor):
         assert sum(balance for (balance,) in cursor.execute("SELECT balance FROM account").fetchall()) == TOTAL
+
+
+def test_spark_reads_and_writes_spread_tables(nodes: dict[str, Server]) -> None:
+    with phantomdb.connect(next(iter(nodes.values())).url) as db:
+        db.sql(f"{BANK}; CREATE TABLE numbers (id bigint PRIMARY KEY) PARTITION BY HASH (id)")
+        with transfers(db):
+            printed = run(Path(__file__).with_name("spark_job.py"), "sail", ",".join(reversed(nodes)), "none")
+        assert printed.splitlines() == [f"sum {TOTAL} {ACCOUNTS}"] * 3
+        assert db.sql("SELECT min(id), count(*) FROM numbers").fetchone() == (80, 10)
+
+
+def test_a_transaction_ends_with_the_leader_of_the_root(nodes: dict[str, Server]) -> None:
+    (leader,) = eventually(lambda: [node["address"] for node in status(next(iter(nodes.values())))["nodes"]
+                                    if node["role"] == "leader"])
+    first, second, _ = sorted(nodes, key=lambda url: nodes[url].address != leader)
+    with phantomdb.connect(nodes[second].url) as db, adbc(second, "none", autocommit=False) as (connection, cursor):
+        db.sql(BANK)
+        cursor.execute("DELETE FROM account")
+        nodes[first].kill()
+        eventually(lambda: db.sql("CREATE TABLE IF NOT EXISTS later (n integer)") is not None)
+        with pytest.raises(dbapi.Error, match="transaction_lost"):
+            connection.commit()
+        assert eventually(lambda: db.sql("SELECT count(*) FROM account").scalar()) == ACCOUNTS

@@ -20,7 +20,8 @@ def test_spark(server: Server, engine: str) -> None:
     assert printed.splitlines() == [f"sum {TOTAL} {ACCOUNTS}"] * 3
     assert server.db.sql("SELECT min(id), count(*) FROM numbers").fetchone() == (80, 10)
     queries = [" ".join(text.split()) for (text,) in server.db.sql("SELECT query FROM pg_stat_statements")]
-    assert any(text.startswith('SELECT "id" FROM') and 'WHERE "id" ' in text for text in queries), "it is pushed down"
+    assert any(text.startswith('SELECT * FROM (SELECT "id" AS "ID" FROM') and 'WHERE "ID" ' in text
+               for text in queries), "it is pushed down"
 
 
 @pytest.mark.parametrize("name", [pytest.param("polars", marks=in_ci), pytest.param("dask", marks=in_ci), "ray"])

@@ -5,10 +5,13 @@ import datetime
 import math
 from decimal import Decimal
 
+import pytest
 from protocols import Server
 from pyspark.sql import datasource as spark
 
+from phantomdb.core.errors import InvalidArgument
 from phantomdb.spark import PhantomSource
+from phantomdb.spark.client import Client
 
 MOMENT = datetime.datetime(2020, 1, 1, 12)
 ROWS = [(1, "a%b", 0.1, "1.50", MOMENT, "x"), (2, "a'\\b", math.nan, "-2", None, "y"), (3, "B", 2.0, None, None, None),
@@ -27,6 +30,12 @@ CASES = [
     (spark.EqualTo(("c",), "x"), None), (spark.EqualTo(TEXT, "\0"), None), (spark.In(("id",), (1, None)), None),
     (spark.EqualTo(("m",), MOMENT.replace(tzinfo=datetime.UTC)), None), (spark.EqualTo(("id",), "1"), None),
     (spark.Not(spark.IsNull(("id", "field"))), None)]
+
+
+def test_options() -> None:
+    assert Client.of({"url": "grpc+tls://a:1, b:2"}, 1).urls == ("grpc+tls://a:1", "grpc+tls://b:2")
+    with pytest.raises(InvalidArgument, match='"columns" is one'):
+        PhantomSource({"colums": "id"})
 
 
 def test_filters(server: Server) -> None:

@@ -72,10 +72,9 @@ def received(call: Call, command: flight_sql.Message, schema: pa.Schema, batches
         raise FeatureNotSupported("ingestion into a temporary table is not supported" if command.temporary else
                                   f'the option "{command.options[0].key}" of ingestion is not supported')
     service = call.service
-    with tempfile.SpooledTemporaryFile(MEMORY_BYTES, dir=service.database.store.options.temporary_folder) as file:
-        # The lease must not run out while the data arrives.
-        with (service.transactions.leases.use(command.transaction_id, call.caller),
-              pa.ipc.new_stream(file, schema) as writer):
+    with (service.transactions.leases.use(command.transaction_id, call.caller),      # it must not run out meanwhile
+          tempfile.SpooledTemporaryFile(MEMORY_BYTES, dir=service.database.store.options.temporary_folder) as file):
+        with pa.ipc.new_stream(file, schema) as writer:
             for batch in limited(call, batches, service.options.file_bytes_max):
                 writer.write_batch(batch)
         file.seek(0)
