@@ -3,15 +3,12 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+from typing import Final, Protocol, TypeVar
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.spread.state import STATUSES
 from phantomdb.core._ext.storage.status import register_exception
 from phantomdb.core.errors import DatabaseClosed, NotLeader, RetryableConflict
-
-if TYPE_CHECKING:
-    from phantomdb.core.storage.spread.participant import Participant
 
 T = TypeVar("T")
 ROOT: Final = -1                     # beside the groups, each of which has the number of its first tree
@@ -39,6 +36,12 @@ class Work:
     pieces: Iterator[Mapping[int, bytes]] | None = None
 
 
+class LedGroup(Protocol):
+    """What a reader needs of a Participant of its own node."""
+
+    def row(self, key: bytes, slot: int, snapshot: int) -> bytes | None: ...
+
+
 class Router(Protocol):
     """Any thread calls it, outside the engine's locks. Its exceptions reach the program, except TreesMoved."""
 
@@ -50,7 +53,7 @@ class Router(Protocol):
         older than this thread's last commit or conflict. The engine takes its visible timestamp if that is newer. It is
         called for each snapshot, unless this node leads the root and nothing is spread."""
 
-    def led(self, group: int) -> Participant | None:
+    def led(self, group: int) -> LedGroup | None:
         """The group's Participant, if this node leads it under its lease. The caller is about to read it."""
 
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
