@@ -26,7 +26,8 @@ from phantomdb.frontends.document.watching import ChangeStream
 # Methods without an underscore that other modules of the engine call, not programs; and what is set in __init__.
 OF_THE_ENGINE = {
     Database: "path kv",
-    Transaction: "age commit_timestamp snapshot_timestamp holder kv leave_turn lock refresh settle use",
+    Transaction: "age commit_timestamp snapshot_timestamp holder kv leave_turn lock mark_locks note_obstacle refresh "
+                 "release_since settle take_obstacle use",
     KeyValue: "changed_since check_open engine snapshot_at", Snapshot: "changed_since check_open engine timestamp",
     TransactionKeyValue: "cover get_validated own_writes", LiveQuery: "names types"}
 
