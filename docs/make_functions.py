@@ -8,7 +8,7 @@ from pathlib import Path
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.functions.registry import FunctionKind, Overload, Pattern
 from phantomdb.core.values import Type
-from phantomdb.frontends.sql.record_sets import POPULATING, TYPING
+from phantomdb.frontends.sql.binding.record_sets import POPULATING, TYPING
 
 HEAD = """# Functions and operators
 

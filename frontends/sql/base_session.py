@@ -10,30 +10,40 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.query import context, plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import (
-    FeatureNotSupported, GroupingError, InvalidColumnReference, QueryError, SyntaxFailure,
+    FeatureNotSupported,
+    GroupingError,
+    InvalidColumnReference,
+    QueryError,
+    SyntaxFailure,
 )
 from phantomdb.core.query.fast.plans import prepare
 from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.query.session import StalePlan
 from phantomdb.core.values import Type
-from phantomdb.frontends.sql import fast_paths, parse
-from phantomdb.frontends.sql.binders import BaseQueryBinder
-from phantomdb.frontends.sql.collections import CollectionFields
-from phantomdb.frontends.sql.names import Names, require_populated
+from phantomdb.frontends.sql import fast_paths
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.collections import CollectionFields
+from phantomdb.frontends.sql.binding.names import Names, require_populated
+from phantomdb.frontends.sql.binding.queries import QueryBinder
+from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.parameters import (
-    Parameters, TypedValues, equal_parameters, parameter_types, parameter_values, passed_types,
+    Parameters,
+    TypedValues,
+    equal_parameters,
+    parameter_types,
+    parameter_values,
+    passed_types,
 )
-from phantomdb.frontends.sql.parse import CHANGES
 from phantomdb.frontends.sql.plan_cache import BoundStatement, FastStatements, PlanCache
-from phantomdb.frontends.sql.queries import QueryBinder
-from phantomdb.frontends.sql.scope import Variables
 from phantomdb.frontends.sql.settings import PreparedStatement, SessionConfiguration
+from phantomdb.frontends.sql.syntax import parse
+from phantomdb.frontends.sql.syntax.parse import CHANGES
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -255,7 +265,7 @@ class BaseSqlSession(ABC):
         """The catalogs of the moments in AS OF; empty without the values of the parameters."""
         if not statement.as_of or len(parameters) < len(statement.parameters):
             return {}
-        from phantomdb.frontends.sql import past
+        from phantomdb.frontends.sql.binding import past
         return past.catalogs(self.session, statement, parameter_types(statement.parameters, *passed_types(parameters)),
                              parameter_values(statement.parameters, parameters))
 

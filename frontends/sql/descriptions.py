@@ -18,11 +18,13 @@ from phantomdb.core.query.errors import IndeterminateDatatype, QueryError, State
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.values.coercion import without_parameters
 from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type, array
-from phantomdb.frontends.sql import clauses, cursors, settings
-from phantomdb.frontends.sql.expressions import ExpressionBinder
+from phantomdb.frontends.sql import settings
+from phantomdb.frontends.sql.binding import clauses
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import TypedValues, parameter_types
-from phantomdb.frontends.sql.parse import CHANGES, Statement, part, query_of
-from phantomdb.frontends.sql.scope import Scope
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, part, query_of
+from phantomdb.frontends.sql.utility import cursors
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.base_session import BaseSqlSession

@@ -1,7 +1,7 @@
 """The SQL frontend: texts and parameters in, results out.
 
-    text -> statements (parse.py) -> utility        BEGIN, SET, COPY, EXPLAIN, ...       (utility.py)
-                                  -> definition     CREATE, ALTER, DROP, ...             (definitions.py)
+    text -> statements (parse.py) -> utility        BEGIN, SET, COPY, EXPLAIN, ...       (utility/)
+                                  -> definition     CREATE, ALTER, DROP, ...             (definitions/)
                                   -> plan           SELECT, INSERT, UPDATE, DELETE, ...  (queries.py, changes.py)
 
 The cache (plan_cache.py) finds plans by text, types of the parameters, catalog and search path: a repeated statement is
@@ -19,21 +19,32 @@ from phantomdb.core._ext.rows.statement_runs import KnownTexts
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
-    CharacterNotInRepertoire, FeatureNotSupported, QueryError, StatementTooComplex, SyntaxFailure,
+    CharacterNotInRepertoire,
+    FeatureNotSupported,
+    QueryError,
+    StatementTooComplex,
+    SyntaxFailure,
 )
 from phantomdb.core.query.fast import control
 from phantomdb.core.query.fast.statements import FastChange, FastStatement
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.result import Result, Row, RowStream
 from phantomdb.core.query.values.parameters import own_values
-from phantomdb.frontends.sql import parse
 from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.lifting import (
-    LONG_LIST, LongLists, Template, long_lists, row_text, template_of, unified, with_parameter_lists,
-)
 from phantomdb.frontends.sql.parameters import Parameters, fast_key, parameter_values, representative
-from phantomdb.frontends.sql.parse import CHANGES, DEFINITIONS
 from phantomdb.frontends.sql.plan_cache import BoundStatement
+from phantomdb.frontends.sql.syntax import parse
+from phantomdb.frontends.sql.syntax.lifting import (
+    LONG_LIST,
+    LongLists,
+    Template,
+    long_lists,
+    row_text,
+    template_of,
+    unified,
+    with_parameter_lists,
+)
+from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Function, Table, Trigger
@@ -42,7 +53,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.live import LiveQuery
     from phantomdb.core.query.session import Session
     from phantomdb.core.values import Type
-    from phantomdb.frontends.sql.scope import Variables
+    from phantomdb.frontends.sql.binding.scope import Variables
 
 T = TypeVar("T")
 _WITH_PARAMETERS = {"", "SELECT", "WITH", "VALUES", "INSERT", "UPDATE", "DELETE", "MERGE", "EXPLAIN"}
@@ -230,7 +241,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return outputs
 
     def define(self, statement: parse.Statement, variables: Callable[[Builder], Variables]) -> Result:
-        from phantomdb.frontends.sql import definitions
+        from phantomdb.frontends.sql.definitions import statements as definitions
         return definitions.run(self, statement, (), variables)
 
     def run(self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
@@ -244,13 +255,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
         try:
             kind = statement.kind
             if statement.word in DEFINITIONS or statement.is_select_into:
-                from phantomdb.frontends.sql import definitions
+                from phantomdb.frontends.sql.definitions import statements as definitions
                 if self.session.depth:
                     self.session.backend.note_inner_definition(statement.text)
                 self._plans.templates.clear()                # a new partial index may fix other constants
                 return definitions.run(self, statement, parameters)
             if kind in CHANGES and "CurrentOfExpr" in statement.node[kind].get("whereClause", ()):
-                from phantomdb.frontends.sql import cursors
+                from phantomdb.frontends.sql.utility import cursors
                 return self.run(*cursors.at_current(self, statement, parameters))
             if kind == "SelectStmt" or kind in CHANGES:
                 def work(bound: BoundStatement) -> Result:
@@ -261,7 +272,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
                 return self.bound(statement, parameters, work)
             if key is not None and statement.word in control.TAGS and statement.text.strip().upper() == statement.word:
                 self._fast.put(key[0], control.Control(statement.word, statement.text))
-            from phantomdb.frontends.sql import utility
+            from phantomdb.frontends.sql.utility import statements as utility
             return utility.run(self, statement, parameters)
         except QueryError as error:
             statement.placed(error)

@@ -10,9 +10,9 @@ from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.query import plan
 from phantomdb.core.query.fast.statements import FastStatement
-from phantomdb.frontends.sql import parse
-from phantomdb.frontends.sql.extensions import with_named_subscripts
-from phantomdb.frontends.sql.lifting import Template
+from phantomdb.frontends.sql.syntax import parse
+from phantomdb.frontends.sql.syntax.extensions import with_named_subscripts
+from phantomdb.frontends.sql.syntax.lifting import Template
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session

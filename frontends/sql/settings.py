@@ -18,7 +18,11 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.query.context import POSTGRESQL_VERSION, Configuration
 from phantomdb.core.query.errors import (
-    FeatureNotSupported, InvalidParameterValue, InvalidTransactionState, SyntaxFailure, UndefinedObject,
+    FeatureNotSupported,
+    InvalidParameterValue,
+    InvalidTransactionState,
+    SyntaxFailure,
+    UndefinedObject,
 )
 from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.query.values.time_zones import canonical_name, name_of_offset
@@ -26,7 +30,7 @@ from phantomdb.core.roles import Role
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation
 from phantomdb.core.values import TEXT, Type
 from phantomdb.core.version import __version__
-from phantomdb.frontends.sql.parse import Node, Statement, location_of, part
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
 
 if TYPE_CHECKING:
     from random import Random

@@ -22,7 +22,11 @@ from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of
 from phantomdb.core.catalog.system.types import TYPES, VOID_OID
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
-    FeatureNotSupported, NoActiveTransaction, SyntaxFailure, TransactionAborted, UndefinedObject,
+    FeatureNotSupported,
+    NoActiveTransaction,
+    SyntaxFailure,
+    TransactionAborted,
+    UndefinedObject,
 )
 from phantomdb.core.query.fast.control import Control
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
@@ -30,13 +34,14 @@ from phantomdb.core.query.notices import warning
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.values.time_zones import zone_named
 from phantomdb.core.values import VOID, Composite, Enumeration, Type, array, composed, enumerated
-from phantomdb.frontends.sql import cursors, descriptions, settings
-from phantomdb.frontends.sql.cursors import Cursor
-from phantomdb.frontends.sql.datatypes import type_named
+from phantomdb.frontends.sql import descriptions, settings
+from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.descriptions import Columns, Description
 from phantomdb.frontends.sql.encodings import CODECS
-from phantomdb.frontends.sql.parse import Statement, part, split
 from phantomdb.frontends.sql.settings import PreparedStatement
+from phantomdb.frontends.sql.syntax.parse import Statement, part, split
+from phantomdb.frontends.sql.utility import cursors
+from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
 
 if TYPE_CHECKING:
@@ -285,7 +290,7 @@ class Statements:
         """None: it is not COPY FROM STDIN or TO STDOUT. Raises what is wrong with its table, columns and options."""
         if statement.word != "COPY":
             return None
-        from phantomdb.frontends.sql.copy import stream_of
+        from phantomdb.frontends.sql.utility.copy import stream_of
         self._require_usable(statement)
         stream = stream_of(self._sql, statement)
         return None if stream is None else CopyStream(*stream)

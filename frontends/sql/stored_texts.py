@@ -26,9 +26,9 @@ from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.functions.quoting import parse_ident, quote_ident
 from phantomdb.core.query.functions.registry import overloads
 from phantomdb.core.values import Composite, Enumeration
-from phantomdb.frontends.sql.datatypes import is_built_in
-from phantomdb.frontends.sql.output_names import output_name
-from phantomdb.frontends.sql.parse import Node, Statement, location_of, names_of
+from phantomdb.frontends.sql.binding.datatypes import is_built_in
+from phantomdb.frontends.sql.binding.output_names import output_name
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of
 
 _Named = Table | View | SequenceObject | Enumeration | Composite | Domain | Function
 _Edit = tuple[int, int, str]             # start, stop, new text
@@ -198,8 +198,8 @@ def _with_output_names(written: str, names: Sequence[str]) -> str:
 
 def _output_names(written: str) -> tuple[str, ...]:
     from phantomdb.core.query.builder import Builder
-    from phantomdb.frontends.sql.names import Names
-    from phantomdb.frontends.sql.queries import QueryBinder
+    from phantomdb.frontends.sql.binding.names import Names
+    from phantomdb.frontends.sql.binding.queries import QueryBinder
     statement, now = Statement(written), context.current()
     try:
         return QueryBinder(Builder(), Names(lookup.catalog(), now.database, now.search_path), statement.as_of).bind(

@@ -17,8 +17,8 @@ from phantomdb.core.query.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.transactions import Tries
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
-from phantomdb.frontends.sql.parse import Statement, part
 from phantomdb.frontends.sql.settings import set_modes
+from phantomdb.frontends.sql.syntax.parse import Statement, part
 
 _BEGINNINGS = ("TRANS_STMT_BEGIN", "TRANS_STMT_START")
 _ENDINGS = ("TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK")

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.values import VOID, Type
-from phantomdb.frontends.sql.parse import Node, Statement, names_of
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
 
 
 def without_voids(statement: Statement, declared: Sequence[Type | None]) -> tuple[Statement, list[Type | None]]:

@@ -13,7 +13,7 @@ GRANT_OPTION = re.compile(r"\s+WITH\s+GRANT\s+OPTION(?=\s*;?\s*$)", re.IGNORECAS
 def grantees_of(text: str) -> list[str]:
     """The roles to which a statement gives privileges on objects or a policy, or from which it takes them.
     SyntaxFailure."""
-    from phantomdb.frontends.sql.parse import Statement, part
+    from phantomdb.frontends.sql.syntax.parse import Statement, part
     kind, node = part(Statement(text).node)
     node = node.get("action", node)
     roles = node.get("roles", ()) if kind == "CreatePolicyStmt" else node.get("grantees", ())

@@ -90,7 +90,7 @@ def _copy_of(text: str, parameters: Any) -> Copy | None:
 async def _run_copy(connection: Connection, copy: Copy) -> int:
     """Returns the number of rows. Raises the errors of COPY."""
     from phantomdb.core.query.transfer.export import appearing
-    from phantomdb.frontends.sql.copy import check_file
+    from phantomdb.frontends.sql.utility.copy import check_file
     file = os.fspath(copy.file) if isinstance(copy.file, os.PathLike) else copy.file
     if not isinstance(file, str):
         check_file(file)
@@ -108,7 +108,7 @@ async def _run_copy(connection: Connection, copy: Copy) -> int:
 
 def _paths_of(text: str) -> list[tuple[str, bool]]:
     """(path, whether it is read) of each COPY that names one. Raises SyntaxFailure."""
-    from phantomdb.frontends.sql.copy import paths_of
+    from phantomdb.frontends.sql.utility.copy import paths_of
     return paths_of(text)
 
 

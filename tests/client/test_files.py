@@ -15,7 +15,7 @@ import phantomdb
 from phantomdb import dbapi
 from phantomdb.client import dialing, files
 from phantomdb.core.errors import FileMissing, LimitExceeded
-from phantomdb.frontends.sql import copy
+from phantomdb.frontends.sql.utility import copy
 
 
 @pytest.fixture(autouse=True)

@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import QueryError
-from phantomdb.frontends.sql.definitions import DefinitionBinder
-from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Clear, Definition, Fill, Restart
-from phantomdb.frontends.sql.names import Names
-from phantomdb.frontends.sql.parse import split
-from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.binding.queries import QueryBinder
+from phantomdb.frontends.sql.definitions.statements import DefinitionBinder
+from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Clear, Definition, Fill, Restart
+from phantomdb.frontends.sql.syntax.parse import split
 
 
 class Sql:

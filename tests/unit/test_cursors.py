@@ -8,8 +8,8 @@ import pytest
 from sql_tools import sql_database
 
 from phantomdb.core.query import errors as e
-from phantomdb.frontends.sql import cursors
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.utility import cursors
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ import pytest
 from sql_tools import sql_database
 
 from phantomdb.core.query.errors import QueryError
-from phantomdb.frontends.sql import long_sums
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.syntax import long_sums
 
 WIDTH = 600
 

@@ -2,17 +2,22 @@
 from __future__ import annotations
 
 import pytest
-
 from definition_tools import Sql
 
 from phantomdb.core.catalog.objects import Action, IndexColumn, Table
 from phantomdb.core.catalog.work import (
-    BuildIndex, DropRange, FillColumn, RewriteRows, ValidateCheck, ValidateForeignKey, ValidateNotNull,
+    BuildIndex,
+    DropRange,
+    FillColumn,
+    RewriteRows,
+    ValidateCheck,
+    ValidateForeignKey,
+    ValidateNotNull,
 )
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.values import ANY, BIGINT, INT, JSON, SMALLINT, TEXT, TIMESTAMPTZ, array, decimal, varchar
-from phantomdb.frontends.sql.definitions_steps import Clear, Restart
+from phantomdb.frontends.sql.definitions.steps import Clear, Restart
 from phantomdb.frontends.sql.frontend import SqlSession
 
 

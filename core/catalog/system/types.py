@@ -154,6 +154,6 @@ COLUMN_TYPES: dict[str, Type] = {
     "smallint": v.SMALLINT, "bigint": v.BIGINT, "real": v.REAL, "double": v.DOUBLE, "timestamptz": v.TIMESTAMPTZ,
     "interval": v.INTERVAL, "regproc": v.REGPROC, "regtype": v.REGTYPE, "bytea": v.BYTES}
 COLUMN_TYPES |= {f"{name}[]": v.array(type_) for name, type_ in COLUMN_TYPES.items()}
-# Arrays that count from 0, and whose text is "1 2 3": frontends/sql/catalog_types.py.
+# Arrays that count from 0, and whose text is "1 2 3": frontends/sql/binding/catalog_types.py.
 COLUMN_TYPES |= {"int2vector": Type(Kind.ARRAY, element=v.SMALLINT, alias="int2vector"),
                  "oidvector": Type(Kind.ARRAY, element=v.OID, alias="oidvector")}

@@ -373,8 +373,8 @@ class Compiler:
         collections stay calls, because their plans depend on the documents' fields."""
         if not self.calls_routines:
             return node
-        from phantomdb.frontends.sql.names import Names
-        from phantomdb.frontends.sql.queries import QueryBinder
+        from phantomdb.frontends.sql.binding.names import Names
+        from phantomdb.frontends.sql.binding.queries import QueryBinder
         from phantomdb.frontends.sql.routines.inlining import inlined
         catalog, audience = self.schema.catalog, self.schema.audience
         names, self.builder.is_kept = Names(catalog, audience.database, audience.search_path), True

@@ -9,16 +9,21 @@ from phantomdb.core.access.rights import column_ids
 from phantomdb.core.access.roles import ADMINS
 from phantomdb.core.catalog.objects import DefaultGrant, Grant, Securable, Sequence, Table, View
 from phantomdb.core.query.errors import (
-    FeatureNotSupported, InvalidGrantOperation, SyntaxFailure, UndefinedColumn, UndefinedSchema, WrongObjectType,
+    FeatureNotSupported,
+    InvalidGrantOperation,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedSchema,
+    WrongObjectType,
 )
 from phantomdb.frontends.sql.access.roles import add, grantees
-from phantomdb.frontends.sql.definitions_alterations import find
-from phantomdb.frontends.sql.definitions_domains import find_domain
-from phantomdb.frontends.sql.definitions_enumerations import find_any_type
-from phantomdb.frontends.sql.definitions_nodes import QualifiedName, options
-from phantomdb.frontends.sql.definitions_steps import Work
-from phantomdb.frontends.sql.parse import Node, names_of, text_of
+from phantomdb.frontends.sql.definitions.alterations import find
+from phantomdb.frontends.sql.definitions.domains import find_domain
+from phantomdb.frontends.sql.definitions.enumerations import find_any_type
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, options
+from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
+from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
 
 _CLASSES = {"OBJECT_TABLE": "table", "OBJECT_SEQUENCE": "sequence", "OBJECT_SCHEMA": "schema",
             "OBJECT_DATABASE": "database", **dict.fromkeys(KINDS, "function")}

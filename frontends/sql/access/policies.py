@@ -15,16 +15,16 @@ from phantomdb.core.query.planning.facts import ROUTINE, facts
 from phantomdb.core.query.planning.rewrite import transform, walk
 from phantomdb.core.roles import PUBLIC
 from phantomdb.frontends.sql.access.roles import add, grantees
-from phantomdb.frontends.sql.clauses import Clause
-from phantomdb.frontends.sql.definitions_alterations import find
-from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written
-from phantomdb.frontends.sql.definitions_steps import Work
-from phantomdb.frontends.sql.expressions import ExpressionBinder
-from phantomdb.frontends.sql.from_clause import FromBinder
-from phantomdb.frontends.sql.names import Names
-from phantomdb.frontends.sql.parse import Node, names_of
-from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.binding.clauses import Clause
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.from_clause import FromBinder
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.binding.queries import QueryBinder
+from phantomdb.frontends.sql.definitions.alterations import find
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written
+from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.inlining import inlined
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
 
 _POLICY = Clause("policy expressions")
 _OF_SUBQUERIES = 1 << 24                 # added to the numbers of their columns, so that none is the id of a stored one

@@ -11,9 +11,9 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject
 from phantomdb.core.roles import OWNER, PUBLIC
-from phantomdb.frontends.sql.definitions_nodes import option_flag, option_text, options
-from phantomdb.frontends.sql.definitions_steps import Work
-from phantomdb.frontends.sql.parse import Node
+from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node
 
 _ATTRIBUTES = {"inherit": "inherits", "bypassrls": "bypasses_policies", "isreplication": "reads_past",
                "canlogin": "can_log_in"}

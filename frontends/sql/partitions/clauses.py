@@ -9,11 +9,11 @@ from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import DatatypeMismatch, InvalidDefinition, InvalidObjectDefinition
 from phantomdb.core.values import Type
-from phantomdb.frontends.sql import definitions_expressions as x
-from phantomdb.frontends.sql.definitions_columns import check_collation
-from phantomdb.frontends.sql.definitions_nodes import Written, column_of
-from phantomdb.frontends.sql.definitions_steps import Work
-from phantomdb.frontends.sql.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.columns import check_collation
+from phantomdb.frontends.sql.definitions.nodes import Written, column_of
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
 
 
 def partitioned(work: Work, node: Node, change: Change) -> Change:

@@ -18,16 +18,20 @@ from phantomdb.core.catalog.partitions import tree
 from phantomdb.core.catalog.system import objects
 from phantomdb.core.catalog.work import Change, TransferRows
 from phantomdb.core.query.errors import (
-    DependentObjects, FeatureNotSupported, InvalidObjectDefinition, UndefinedTable, WrongObjectType,
+    DependentObjects,
+    FeatureNotSupported,
+    InvalidObjectDefinition,
+    UndefinedTable,
+    WrongObjectType,
 )
-from phantomdb.frontends.sql.definitions_expressions import plan_column
-from phantomdb.frontends.sql.definitions_nodes import QualifiedName, column_of
-from phantomdb.frontends.sql.definitions_steps import ChangeCatalog, Work
-from phantomdb.frontends.sql.definitions_tables import with_constraints
-from phantomdb.frontends.sql.definitions_views import with_views_over
-from phantomdb.frontends.sql.names import Names
-from phantomdb.frontends.sql.parse import Node, names_of, part
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.definitions.expressions import plan_column
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of
+from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Work
+from phantomdb.frontends.sql.definitions.tables import with_constraints
+from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.partitions.clauses import bind_bound, partitioned
+from phantomdb.frontends.sql.syntax.parse import Node, names_of, part
 
 Apply = Callable[[Catalog], Change]
 

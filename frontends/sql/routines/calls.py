@@ -6,12 +6,12 @@ from phantomdb.core.catalog.objects import Function
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, UndefinedFunction, WrongObjectType
 from phantomdb.core.values import BIGINT, BOOL, Type, row
-from phantomdb.frontends.sql import clauses as c
-from phantomdb.frontends.sql.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.parse import Node, names_of
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.scope import NamedColumns
+from phantomdb.frontends.sql.binding.set_returning import joined_call
 from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
-from phantomdb.frontends.sql.scope import NamedColumns
-from phantomdb.frontends.sql.set_returning import joined_call
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
 
 _OF_AGGREGATES = ("agg_star", "agg_distinct", "agg_order", "agg_filter", "agg_within_group", "over")
 

@@ -14,18 +14,25 @@ from phantomdb.core.catalog.work import Change
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import (
-    AmbiguousFunction, DuplicateFunction, FeatureNotSupported, InvalidFunctionDefinition, QueryError, SyntaxFailure,
-    UndefinedFunction, UndefinedObject, UndefinedTable, WrongObjectType,
+    AmbiguousFunction,
+    DuplicateFunction,
+    FeatureNotSupported,
+    InvalidFunctionDefinition,
+    QueryError,
+    SyntaxFailure,
+    UndefinedFunction,
+    UndefinedObject,
+    UndefinedTable,
+    WrongObjectType,
 )
 from phantomdb.core.values import BIGINT, REGCLASS, TEXT, VOID, Type
-from phantomdb.frontends.sql import definitions_expressions as x
-from phantomdb.frontends.sql.datatypes import column_type, name_of_type, variable_type
-from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written, only, option_flag, option_text
-from phantomdb.frontends.sql.definitions_steps import Work
-from phantomdb.frontends.sql.definitions_tables import temporary_schema
-from phantomdb.frontends.sql.names import Names
-from phantomdb.frontends.sql.parse import CHANGES, Node, names_of, split
-from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.binding.queries import QueryBinder
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only, option_flag, option_text
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.tables import temporary_schema
 from phantomdb.frontends.sql.routines.embedded import unplaced
 from phantomdb.frontends.sql.routines.inlining import inside, result_types
 from phantomdb.frontends.sql.routines.overloads import functions_named
@@ -33,6 +40,7 @@ from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.routines.signature import Signature, current_type, signature_of
 from phantomdb.frontends.sql.settings import stored_setting
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, names_of, split
 
 KINDS = {"OBJECT_FUNCTION": "function", "OBJECT_PROCEDURE": "procedure", "OBJECT_ROUTINE": ""}
 _NO_EFFECT = {"parallel", "cost", "rows", "leakproof", "support", "window"}

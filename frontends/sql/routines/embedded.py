@@ -21,7 +21,11 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query import context, plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import (
-    CardinalityViolation, FeatureNotSupported, QueryError, SyntaxFailure, UndefinedParameter,
+    CardinalityViolation,
+    FeatureNotSupported,
+    QueryError,
+    SyntaxFailure,
+    UndefinedParameter,
 )
 from phantomdb.core.query.fast.attempts import NeedsSession, needs_session
 from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, facts
@@ -31,17 +35,17 @@ from phantomdb.core.query.result import Result
 from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.query.session import StalePlan
 from phantomdb.core.values import BIGINT, BOOL, TEXT, Type, record
-from phantomdb.frontends.sql import clauses as c
-from phantomdb.frontends.sql.binders import BaseQueryBinder
-from phantomdb.frontends.sql.expressions import ExpressionBinder
-from phantomdb.frontends.sql.parse import CHANGES, Node, Statement, names_of
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.scope import Scope, Variables
+from phantomdb.frontends.sql.binding.subscripts import with_subscripts
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.routines.calls import bind_procedure
 from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Target, converted, held_value
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.routines.overloads import Invocation
-from phantomdb.frontends.sql.scope import Scope, Variables
-from phantomdb.frontends.sql.subscripts import with_subscripts
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of
 
 KEPT_PLANS = 4                           # of one statement: for other search paths, or records of other types
 _OF_STEP = FOUND, IS_NULL                # holds the place of a parameter whose value a step gives

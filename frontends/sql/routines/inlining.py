@@ -23,13 +23,13 @@ from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, VOLATILE, WRI
 from phantomdb.core.query.planning.rewrite import outputs, references, transform, walk
 from phantomdb.core.query.values.coercion import Context, can_cast
 from phantomdb.core.values import BOOL, VOID, Type
-from phantomdb.frontends.sql.binders import BaseQueryBinder
-from phantomdb.frontends.sql.clauses import Clause
-from phantomdb.frontends.sql.expressions import ExpressionBinder
-from phantomdb.frontends.sql.parse import Statement, split
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.clauses import Clause
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.routines.calls import leading
 from phantomdb.frontends.sql.routines.signature import Signature, body_of, signature_of
-from phantomdb.frontends.sql.scope import Scope, Variables
+from phantomdb.frontends.sql.syntax.parse import Statement, split
 
 T = TypeVar("T")
 MAX_NESTING = 16                         # of inlined functions in each other

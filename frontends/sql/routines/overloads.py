@@ -10,15 +10,19 @@ from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import is_untyped
 from phantomdb.core.query.errors import (
-    AmbiguousFunction, DatatypeMismatch, SyntaxFailure, UndefinedFunction, UndefinedObject,
+    AmbiguousFunction,
+    DatatypeMismatch,
+    SyntaxFailure,
+    UndefinedFunction,
+    UndefinedObject,
 )
 from phantomdb.core.query.functions.registry import resolve
 from phantomdb.core.query.values.coercion import Context, can_cast, category, is_preferred, same_shape
 from phantomdb.core.values import REGCLASS, Kind, Type
-from phantomdb.frontends.sql.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.names import Names
-from phantomdb.frontends.sql.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines.signature import Signature, signature_of
+from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
 
 
 class Invocation(NamedTuple):

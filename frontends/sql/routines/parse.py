@@ -15,9 +15,9 @@ from typing import NamedTuple
 
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
-from phantomdb.frontends.sql.datatypes import type_named
-from phantomdb.frontends.sql.extensions import MARK, end_of_moment
-from phantomdb.frontends.sql.parse import Node, parsed
+from phantomdb.frontends.sql.binding.datatypes import type_named
+from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_moment
+from phantomdb.frontends.sql.syntax.parse import Node, parsed
 
 NO_VALUE = "(DEFAULT)"                   # stands for the missing expression of RETURN NEXT;
 _BEFORE_STATEMENT = {"", ";", ">>", "begin", "then", "else", "loop"}

@@ -17,12 +17,12 @@ from phantomdb.core.catalog.work import BuildIndex, Change, DropRange, RebindVie
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.values import Type
-from phantomdb.frontends.sql import definitions_expressions as x
-from phantomdb.frontends.sql.definitions_nodes import Written
-from phantomdb.frontends.sql.definitions_steps import Work
-from phantomdb.frontends.sql.definitions_views import with_views_over
-from phantomdb.frontends.sql.names import Names
-from phantomdb.frontends.sql.queries import QueryBinder
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.binding.queries import QueryBinder
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.nodes import Written
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.routines.signature import body_of
 

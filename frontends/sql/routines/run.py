@@ -13,17 +13,22 @@ from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import Function, Table, Trigger
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.query.errors import (
-    DatatypeMismatch, InvalidFunctionDefinition, NoReturn, QueryError, StatementTooComplex, UndefinedFunction,
+    DatatypeMismatch,
+    InvalidFunctionDefinition,
+    NoReturn,
+    QueryError,
+    StatementTooComplex,
+    UndefinedFunction,
 )
 from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.result import Result
 from phantomdb.core.values import BOOL, INT, OID, TEXT, VOID, Type, array, composed
-from phantomdb.frontends.sql import clauses as c
 from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.expressions import ExpressionBinder
-from phantomdb.frontends.sql.names import Names
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import Parameters
-from phantomdb.frontends.sql.parse import Node, Statement, split
 from phantomdb.frontends.sql.routines.calls import bind_procedure
 from phantomdb.frontends.sql.routines.declarations import Declared
 from phantomdb.frontends.sql.routines.embedded import embedded, unplaced
@@ -32,8 +37,8 @@ from phantomdb.frontends.sql.routines.inlining import result_types
 from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.routines.signature import Signature, body_of, signature_of
 from phantomdb.frontends.sql.routines.statements import RETURN, Compiler, Jump, Returns, Run, outputs_of
-from phantomdb.frontends.sql.scope import Scope
 from phantomdb.frontends.sql.settings import overridden
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, split
 
 CACHED_PROGRAMS = 1000
 _OF_TRIGGERS = {"tg_op": TEXT, "tg_name": TEXT, "tg_when": TEXT, "tg_level": TEXT, "tg_relid": OID,

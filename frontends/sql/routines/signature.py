@@ -9,7 +9,7 @@ from phantomdb.core.catalog.objects import Function
 from phantomdb.core.query.errors import QueryError, UndefinedObject
 from phantomdb.core.query.values.coercion import without_parameters
 from phantomdb.core.values import VOID, Type, array, composed, record
-from phantomdb.frontends.sql.parse import split
+from phantomdb.frontends.sql.syntax.parse import split
 
 
 class Parameter(NamedTuple):

@@ -15,22 +15,43 @@ from typing import Any, NamedTuple
 
 from phantomdb.core.bounded import Bounded
 from phantomdb.core.query.errors import (
-    CaseNotFound, ConstantAssigned, DatatypeMismatch, FeatureNotSupported, InvalidParameterValue, NoDataFound,
-    NullValueNotAllowed, SyntaxFailure, TooManyRows, UndefinedObject,
+    CaseNotFound,
+    ConstantAssigned,
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidParameterValue,
+    NoDataFound,
+    NullValueNotAllowed,
+    SyntaxFailure,
+    TooManyRows,
+    UndefinedObject,
 )
 from phantomdb.core.query.result import Result
 from phantomdb.core.values import INT, TEXT, Type
-from phantomdb.frontends.sql.names import Names
-from phantomdb.frontends.sql.parse import CHANGES, Node, Statement, names_of, part, split
+from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines import exceptions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
 from phantomdb.frontends.sql.routines.embedded import (
-    ChangedElement, EmbeddedCall, EmbeddedExpression, EmbeddedStatement, embedded,
+    ChangedElement,
+    EmbeddedCall,
+    EmbeddedExpression,
+    EmbeddedStatement,
+    embedded,
 )
 from phantomdb.frontends.sql.routines.frame import (
-    FOUND, Frame, Namespace, Target, Variable, converted, dimensions, field_converter, held_value, sql_value,
+    FOUND,
+    Frame,
+    Namespace,
+    Target,
+    Variable,
+    converted,
+    dimensions,
+    field_converter,
+    held_value,
+    sql_value,
 )
 from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, split_assignment
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of, part, split
 
 DYNAMIC_TEXTS = 16                       # of one EXECUTE, whose plans are kept
 

@@ -8,15 +8,18 @@ from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
-    FeatureNotSupported, InvalidObjectDefinition, UndefinedFunction, WrongObjectType,
+    FeatureNotSupported,
+    InvalidObjectDefinition,
+    UndefinedFunction,
+    WrongObjectType,
 )
 from phantomdb.core.values import TEXT
-from phantomdb.frontends.sql import definitions_expressions as x
-from phantomdb.frontends.sql.definitions_nodes import QualifiedName, Written, column_of, only
-from phantomdb.frontends.sql.definitions_steps import Work
-from phantomdb.frontends.sql.parse import Node, names_of
+from phantomdb.frontends.sql.binding.scope import Relation, Scope
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of, only
+from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.overloads import functions_named
-from phantomdb.frontends.sql.scope import Relation, Scope
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
 
 _INSERT, _DELETE, _UPDATE, _TRUNCATE, _BEFORE = 4, 8, 16, 32, 2
 

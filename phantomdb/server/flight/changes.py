@@ -13,7 +13,7 @@ from phantomdb.core.query.errors import DuplicateTable, FeatureNotSupported, Ins
 from phantomdb.core.query.functions.quoting import quote_ident
 from phantomdb.core.query.transfer.load import load, new_table
 from phantomdb.core.roles import Role
-from phantomdb.frontends.sql.parse import CHANGES
+from phantomdb.frontends.sql.syntax.parse import CHANGES
 from phantomdb.protocol import flight_sql
 from phantomdb.server.flight.batches import checked
 from phantomdb.server.flight.prepared import Request, only_statement, rows_of

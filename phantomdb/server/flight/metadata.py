@@ -11,7 +11,7 @@ from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.functions.quoting import quote_ident
 from phantomdb.core.version import __version__
 from phantomdb.frontends.sql import descriptions
-from phantomdb.frontends.sql.parse import split
+from phantomdb.frontends.sql.syntax.parse import split
 from phantomdb.server.flight.batches import schema_of
 
 if TYPE_CHECKING:

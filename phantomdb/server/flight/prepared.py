@@ -12,7 +12,7 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.core.values import Interval
 from phantomdb.frontends.sql import descriptions
-from phantomdb.frontends.sql.parse import Statement, split
+from phantomdb.frontends.sql.syntax.parse import Statement, split
 from phantomdb.protocol import flight_sql
 from phantomdb.server.flight.batches import checked, schema_of
 

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream
     from phantomdb.core.query.session import Session
     from phantomdb.frontends.sql.parameters import Parameters
-    from phantomdb.frontends.sql.parse import Statement
+    from phantomdb.frontends.sql.syntax.parse import Statement
 
 Give = Callable[[pa.Schema | pa.RecordBatch], None]          # takes the schema first
 SLICE_ROWS = 250_000                     # of the table, unless the client asks for a number of partitions

@@ -125,7 +125,7 @@ class FileCalls:
                     written: list[str]) -> Answer:
         """Like "sql", for a text whose COPYs name the client's files. The upload `number` has those that it reads, one
         after the other, as `sizes` says. The call "written" fetches those that it writes."""
-        from phantomdb.frontends.sql.copy import client_files
+        from phantomdb.frontends.sql.utility.copy import client_files
         self._script = None
         with contextlib.ExitStack() as ends:
             upload = None if number is None else ends.enter_context(self._uploaded(number))

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 def of_statement(sql: SqlSession, text: str, parameters: list[Any]) -> Route | None:
     """Only a fast statement that takes no value of a sequence is certain to leave nothing in its session."""
-    from phantomdb.frontends.sql.parse import split
+    from phantomdb.frontends.sql.syntax.parse import split
     fast = sql.known(text, parameters)
     if not (type(fast) is FastRead or (type(fast) is FastChange and not fast.takes_numbers)):
         return None

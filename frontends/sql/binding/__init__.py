@@ -1,0 +1,1 @@
+"""From syntax trees to plans: names are looked up and types assigned."""

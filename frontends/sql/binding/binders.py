@@ -1,0 +1,161 @@
+"""The state and the entry points of the two binders that call each other: a query contains expressions, and an
+expression may contain a query.
+
+The modules for clauses and kinds of expressions (from_clause.py, calls.py, rows.py, ...) recurse through these base
+classes. `QueryBinder` (queries.py) and `ExpressionBinder` (expressions.py) implement them, and dispatch to those
+modules.
+"""
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Self
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.values import BOOL, Type
+from phantomdb.frontends.sql.binding.clauses import Clause
+from phantomdb.frontends.sql.binding.scope import Scope, Variables
+from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.context import Configuration
+    from phantomdb.frontends.sql.binding.names import Names
+
+CommonTable = tuple[int, tuple[str, ...], tuple[Type, ...]]  # number, names and types of the columns
+
+
+class BaseQueryBinder(ABC):
+    """The state that all queries of one statement share. `as_of`: its moments, by the locations of the tables'
+    names."""
+
+    def __init__(self, builder: Builder, names: Names, as_of: dict[int, Node] | None = None, *,
+                 may_have_steps: bool = False) -> None:
+        self.builder, self.names = builder, names
+        self.may_have_steps = may_have_steps                 # False in definitions
+        self.steps: list[plan.Step] = []                     # they run before the statement (steps.py)
+        self.as_of = dict(as_of or {})
+        self.past: dict[int, Names] = {}                     # by the locations of AS OF: names at that moment
+        self.common: list[dict[str, CommonTable]] = []       # WITH, innermost last
+        self.untyped: dict[int, plan.Literal | plan.Parameter] = {}  # output columns that were quoted literals
+        self.asks_system_columns = False                     # the text names ctid or xmax
+        self.variables: Variables | None = None              # of the routine that the statement belongs to
+        self.calls_routines = False                          # it may call a user's function
+        self.configuration: Configuration | None = None      # the session's settings, for definitions
+        self.set_calls: list[list[plan.TableFunction]] = []  # set-returning calls of the SELECT lists being bound
+        self._last_table = 0
+
+    @abstractmethod
+    def bind(self, node: Node, outer: Scope | None = None, *, may_lock: bool = False) -> plan.Query:
+        """A SelectStmt: SELECT, VALUES, UNION, TABLE. `may_lock`: it may say FOR UPDATE."""
+
+    @abstractmethod
+    def change(self, node: Node) -> plan.Change:
+        """An INSERT, UPDATE, DELETE or MERGE inside a query."""
+
+    @abstractmethod
+    def common_tables(self, clause: Node | None, outer: Scope | None) -> tuple[list[plan.CommonTable], int]:
+        """(queries of WITH, number of queries around it). Their names are known until the caller cuts `common` back to
+        that number."""
+
+    def common_table(self, name: str) -> CommonTable | None:
+        for tables in reversed(self.common):
+            if name in tables:
+                return tables[name]
+        return None
+
+    def new_table(self) -> int:
+        self._last_table += 1
+        return self._last_table
+
+    def statement(self, node: Node) -> plan.Query | plan.Change:
+        """A whole query, or a change of rows."""
+        return self.settled(self.bind(node, may_lock=True)) if "SelectStmt" in node else self.change(node)
+
+    def subquery(self, node: Node, binder: BaseExpressionBinder) -> plan.Query:
+        """A query inside an expression; it may name columns of the scope that the expression stands in."""
+        scope = binder.scope
+        before, scope.clause = scope.clause, binder.clause
+        try:
+            return self.bind(node, scope)
+        finally:
+            scope.clause = before
+
+    def require_moments_used(self) -> None:
+        """At the end of a statement: each AS OF has found its table."""
+        for location in self.as_of:
+            raise FeatureNotSupported("AS OF SYSTEM TIME here; it stands behind the name of a table that is read",
+                                      position=location)
+
+    def converted(self, query: plan.Query, types: Sequence[Type], kept: Sequence[plan.Column] = ()
+                  ) -> tuple[plan.Node, tuple[plan.Column, ...]]:
+        """The query's plan with its columns as `types`, and those of `kept` as they are."""
+        items, columns = [plan.Item(column, column) for column in kept], list[plan.Column]()
+        changed = False
+        for column, type_ in zip(query.columns, types, strict=True):
+            value = self.builder.cast(self.untyped.get(column.id, column), type_, is_explicit=False)
+            if value is column and column not in columns:
+                items.append(plan.Item(column, column))
+                columns.append(column)
+            else:
+                output = self.builder.column(type_, column.name)
+                items.append(plan.Item(output, value))
+                columns.append(output)
+                changed = True
+        return (plan.Project(query.plan, tuple(items)) if changed else query.plan), tuple(columns)
+
+    def settled(self, query: plan.Query) -> plan.Query:
+        """Quoted literals among the outputs become text."""
+        if not any(column.id in self.untyped for column in query.columns):
+            return query
+        types = [self.builder.settle(self.untyped.get(column.id, column)).type for column in query.columns]
+        kept = [lock.key for lock in query.locks.rows] if query.locks is not None else []
+        node, columns = self.converted(query, types, kept)
+        return replace(query, plan=node, columns=columns)
+
+
+class BaseExpressionBinder(ABC):
+    """The scope and the clause in which expressions are bound. `windows`: WINDOW name AS (...)."""
+
+    def __init__(self, queries: BaseQueryBinder, scope: Scope, clause: Clause, windows: dict[str, Node] | None = None
+                 ) -> None:
+        self.queries, self.scope, self.clause = queries, scope, clause
+        self.builder: Builder = queries.builder
+        self.windows = windows or {}
+
+    @abstractmethod
+    def bind(self, node: Node) -> plan.Expression:
+        """The expression; its literal may still be untyped."""
+
+    def within(self, clause: Clause) -> Self:
+        return self.__class__(self.queries, self.scope, clause, self.windows)
+
+    def settled(self, node: Node) -> plan.Expression:
+        return self.builder.settle(self.bind(node))
+
+    def condition(self, node: Node, where: str = "") -> plan.Expression:
+        """`where`: the word that takes it, if not the clause."""
+        value = self.bind(node)
+        if value.type is BOOL:                               # a location takes a walk over the whole node
+            return value
+        return self.builder.condition(value, where or self.clause.name, location_of(node))
+
+    def bind_all(self, nodes: Sequence[Node]) -> list[plan.Expression]:
+        return [self.bind(node) for node in nodes]
+
+    def sort_key(self, node: Node, expression: plan.Expression | None = None) -> plan.SortKey:
+        """An item of ORDER BY; `expression`: its value, if that is bound already."""
+        body = node["SortBy"]
+        if expression is None:
+            expression = self.settled(body["node"])
+        is_descending = body["sortby_dir"] == "SORTBY_DESC"
+        if body["sortby_dir"] == "SORTBY_USING":
+            operator = names_of(body["useOp"])[-1]
+            if operator not in ("<", ">"):
+                raise FeatureNotSupported(f"ORDER BY ... USING {operator}", position=body.get("location"))
+            is_descending = operator == ">"
+        nulls = body["sortby_nulls"]
+        return plan.SortKey(expression, is_descending,
+                            is_descending if nulls == "SORTBY_NULLS_DEFAULT" else nulls == "SORTBY_NULLS_FIRST")

@@ -1,0 +1,232 @@
+"""Calls in expressions: functions, aggregates, windows, and calls that PostgreSQL's grammar spells with keywords.
+
+    extract(year FROM d)    count(DISTINCT a) FILTER (WHERE b)    sum(x) OVER (PARTITION BY y)    current_date
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog.system.extensions import EXTENSION_OF
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import is_untyped
+from phantomdb.core.query.errors import (
+    FeatureNotSupported,
+    GroupingError,
+    InvalidColumnReference,
+    SyntaxFailure,
+    UndefinedFunction,
+    WindowingError,
+    WrongObjectType,
+)
+from phantomdb.core.query.functions.registry import FunctionKind
+from phantomdb.core.query.planning.rewrite import references
+from phantomdb.core.values import INT, TEXT, TIMESTAMPTZ, Kind
+from phantomdb.frontends.sql.binding import catalog_types, record_sets
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.datatypes import type_named
+from phantomdb.frontends.sql.binding.hypothetical import HYPOTHETICAL, bind_hypothetical
+from phantomdb.frontends.sql.binding.rows import RowBinder
+from phantomdb.frontends.sql.binding.scope import Scope
+from phantomdb.frontends.sql.binding.set_returning import bind_set_call
+from phantomdb.frontends.sql.binding.windows import bind_over
+from phantomdb.frontends.sql.routines.calls import bind_function
+from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+
+# Functions that PostgreSQL has outside of pg_catalog. Extensions create theirs in public, and dumps name that schema.
+_OF_SCHEMAS = {"public": {"gen_random_uuid", *EXTENSION_OF}, "information_schema": {"_pg_expandarray"}}
+# Functions that take a row as well.
+_OF_ROWS = {"row_to_json", "to_json", "to_jsonb"}
+# Names of arguments, all optional.
+_PARAMETERS = {"make_interval": ("years", "months", "weeks", "days", "hours", "mins", "secs")}
+# The value of these aggregates shows the order of the rows: DISTINCT sorts them.
+_IN_ORDER = {"array_agg", "string_agg"}
+_OF_AN_ORDER = {"mode", "percentile_cont", "percentile_disc"}
+_JSON_LISTS = {"json_agg", "jsonb_agg"}
+_JSON_KINDS = {"JS_TYPE_ANY": "is json", "JS_TYPE_OBJECT": "is json object", "JS_TYPE_ARRAY": "is json array",
+               "JS_TYPE_SCALAR": "is json scalar"}
+
+
+def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+    """A FuncCall."""
+    *schema, name = names_of(body["funcname"])
+    arguments: list[Node] = body.get("args", [])
+    position = body.get("location")
+    if body.get("funcformat") == "COERCE_SQL_SYNTAX":
+        return _spelled(binder, name, arguments, position)
+    if (value := bind_function(binder, body)) is not None:
+        return value
+    if schema and schema != ["pg_catalog"] and name not in _OF_SCHEMAS.get(".".join(schema), ()):
+        raise UndefinedFunction(f"function {'.'.join([*schema, name])} does not exist", position=position)
+    if name in _OF_ROWS and len(arguments) == 1 and (row := RowBinder(binder).as_json(arguments[0])) is not None:
+        return catalog_types.of_call(binder.builder, name, [], binder.builder.call("to_jsonb", [row], position))
+    if name in record_sets.POPULATING and len(arguments) == 2:
+        return record_sets.populated_value(binder, name, arguments, position)
+    if name in HYPOTHETICAL and body.get("agg_within_group"):
+        return bind_hypothetical(binder, name, arguments, body)
+    kind = binder.builder.kind_of(name, len(arguments))
+    if "over" in body:
+        return _over(binder, kind, name, arguments, body)
+    if kind is FunctionKind.AGGREGATE:
+        if name in _OF_AN_ORDER and not body.get("agg_within_group"):
+            raise WrongObjectType(f"WITHIN GROUP is required for ordered-set aggregate {name}", position=position)
+        listed = name if name not in _JSON_LISTS or "agg_distinct" not in body else "array_agg"
+        call = _of_its_level(binder, _aggregate(binder, listed, arguments, body, c.ARGUMENT), position)
+        value = _labelled(binder, call, call) if listed == name else binder.builder.call("to_jsonb", [call])
+        return catalog_types.of_call(binder.builder, name, [], value)
+    if kind is FunctionKind.WINDOW:
+        raise WrongObjectType(f"window function {name} requires an OVER clause", position=position)
+    if any(option in body for option in ("agg_star", "agg_distinct", "agg_order", "agg_filter", "agg_within_group")):
+        raise SyntaxFailure(f"{name} is not an aggregate function", position=position)
+    if body.get("func_variadic"):
+        raise FeatureNotSupported("VARIADIC arguments of built-in functions are not supported", position=position)
+    if kind is FunctionKind.TABLE:
+        values = binder.bind_all(arguments)
+        return catalog_types.of_call(binder.builder, name, values, bind_set_call(binder, name, values, position))
+    if kind is None and len(arguments) == 1 and (type_ := type_named(name)) is not None:
+        return binder.builder.cast(binder.bind(arguments[0]), type_, position=position)      # date(x) is x::date
+    if name == "pg_typeof" and len(arguments) == 1 and "sval" in arguments[0].get("A_Const", ()):
+        return plan.Literal(TEXT, "unknown")
+    if any("NamedArgExpr" in argument for argument in arguments):
+        return binder.builder.call(name, _by_name(binder, name, arguments), position)
+    values = binder.bind_all(arguments)
+    return catalog_types.of_call(binder.builder, name, values, binder.builder.call(name, values, position))
+
+
+def _spelled(binder: BaseExpressionBinder, name: str, arguments: list[Node], position: int | None) -> plan.Expression:
+    """Syntax with keywords, which the parser turns into a call whose arguments may have another order."""
+    builder = binder.builder
+    if name == "extract":
+        field = arguments[0]["A_Const"]["sval"]["sval"]
+        return builder.call(name, [plan.Literal(TEXT, field.lower()), binder.bind(arguments[1])], position)
+    if name == "timezone" and len(arguments) == 2:
+        zone, value = binder.bind_all(arguments)
+        if is_untyped(value):                                # PostgreSQL prefers this type
+            value = builder.cast(value, TIMESTAMPTZ)
+        return builder.call("at time zone", [value, zone], position)
+    return builder.call("strpos" if name == "position" else name, binder.bind_all(arguments), position)
+
+
+def _by_name(binder: BaseExpressionBinder, name: str, arguments: Sequence[Node]) -> list[plan.Expression]:
+    """make_interval(days => 3): the other arguments are 0."""
+    known = _PARAMETERS.get(name)
+    if known is None:
+        raise FeatureNotSupported(f"arguments of {name} by name are not supported")
+    values: dict[str, plan.Expression] = {}
+    for index, argument in enumerate(arguments):
+        named = argument.get("NamedArgExpr")
+        if named is None and values and "NamedArgExpr" in arguments[index - 1]:
+            raise SyntaxFailure("positional argument cannot follow named argument", position=location_of(argument))
+        parameter = named["name"] if named else known[index] if index < len(known) else ""
+        if parameter not in known or parameter in values:
+            raise UndefinedFunction(f"function {name} has no such argument, or has it twice",
+                                    position=location_of(argument))
+        values[parameter] = binder.bind(named["arg"] if named else argument)
+    return [values.get(parameter, binder.builder.literal(0)) for parameter in known]
+
+
+# -------------------------------------------------------------------- aggregates and windows
+
+def _aggregate(binder: BaseExpressionBinder, name: str, arguments: list[Node], body: Node, clause: c.Clause
+               ) -> plan.AggregateCall:
+    """count(*), sum(DISTINCT x), array_agg(x ORDER BY y), percentile_cont(p) WITHIN GROUP (ORDER BY x)."""
+    inner = binder.within(clause)
+    keys = [inner.sort_key(item) for item in body.get("agg_order", ())]
+    values = [RowBinder(inner).aggregated(name, argument, bool(body.get("agg_distinct"))) for argument in arguments]
+    condition = binder.within(c.ARGUMENT).condition(body["agg_filter"]) if "agg_filter" in body else None
+    if condition is not None:
+        values = [_where(condition, value) for value in values]
+        keys = [replace(key, expression=_where(condition, key.expression)) for key in keys]
+    if body.get("agg_distinct") and any(key.expression not in values for key in keys):
+        raise InvalidColumnReference("in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
+                                     position=location_of(body["agg_order"]))
+    if name in ("min", "max"):
+        values = list(map(binder.builder.rank, values))
+    if body.get("agg_within_group"):                         # its sort keys are arguments
+        values += [key.expression for key in keys]
+    if body.get("agg_distinct") and not keys and name in _IN_ORDER:
+        keys = [plan.SortKey(binder.builder.settle(values[0]))]
+    # DISTINCT sorts by its values themselves, so rows by their texts
+    is_by_text = body.get("agg_distinct") and any(key.expression.type.composite for key in keys)
+    return binder.builder.aggregate(name, values, is_distinct=body.get("agg_distinct", False),
+                                    order_by=keys if is_by_text else binder.builder.ordered(keys), condition=condition,
+                                    position=body.get("location"))
+
+
+def _where(condition: plan.Expression, value: plan.Expression) -> plan.Expression:
+    """A value that is computed only for the rows of FILTER, since it may raise for others: sum(t::int) FILTER (WHERE
+    t ~ '^[0-9]+$')."""
+    if isinstance(value, plan.Literal | plan.Column | plan.Parameter | plan.Field) or value.type.kind is Kind.ROW:
+        return value
+    return plan.Case(value.type, ((condition, value),), plan.Literal(value.type, None))
+
+
+def _labelled(binder: BaseExpressionBinder, call: plan.AggregateCall, value: plan.Expression) -> plan.Expression:
+    """The least or greatest label, if `call` computes its rank."""
+    argument = call.arguments[0] if call.name in ("min", "max") else None
+    if not isinstance(argument, plan.Call) or argument.name not in ("enum rank", "clock rank", "address rank"):
+        return value
+    return binder.builder.labelled(value, argument.arguments[0].type)
+
+
+def _of_its_level(binder: BaseExpressionBinder, call: plan.AggregateCall, position: int | None) -> plan.AggregateCall:
+    """An aggregate that uses only columns of an outer query belongs to that query, and must be allowed there."""
+    scope, clause = binder.scope, binder.clause
+    used = references((call.arguments, call.order_by, call.condition))
+    if used and not used & scope.numbers():
+        outer: Scope | None = scope.outer
+        while outer is not None:
+            if used & outer.numbers():
+                clause = outer.clause or clause
+                break
+            outer = outer.outer
+    if not clause.aggregates:
+        raise GroupingError(f"aggregate functions are not allowed in {clause.name}", position=position)
+    return call
+
+
+def _over(binder: BaseExpressionBinder, kind: FunctionKind | None, name: str, arguments: list[Node], body: Node
+          ) -> plan.Expression:
+    position = body.get("location")
+    if not binder.clause.windows:
+        raise WindowingError(f"window functions are not allowed in {binder.clause.name}", position=position)
+    if kind not in (FunctionKind.AGGREGATE, FunctionKind.WINDOW):
+        raise WindowingError(f"{name} is not a window function nor an aggregate function", position=position)
+    call = _aggregate(binder, name, arguments, body, c.WINDOW)
+    return _labelled(binder, call, bind_over(binder, call, body["over"]))
+
+
+# -------------------------------------------------------------------- nodes of their own
+
+def bind_coalesce(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+    return binder.builder.call("coalesce", binder.bind_all(body["args"]), body.get("location"))
+
+
+def bind_greatest(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+    return binder.builder.call(body["op"].removeprefix("IS_").lower(), binder.bind_all(body["args"]),
+                               body.get("location"))
+
+
+def bind_value_function(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+    """current_date and the like, which need no parentheses; current_time(3) has seconds with three digits."""
+    name = body["op"].removeprefix("SVFOP_").lower()
+    arguments = [binder.builder.literal(body.get("typmod", 0))] if name.endswith("_n") else []
+    name = name.removesuffix("_n")
+    name = {"current_role": "current_user", "user": "current_user"}.get(name, name)
+    return binder.builder.call(name, arguments, body.get("location"))
+
+
+def bind_grouping(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+    return plan.Call(INT, "grouping", tuple(binder.within(c.ARGUMENT).bind_all(body["args"])))
+
+
+def bind_is_json(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+    if body.get("unique_keys"):
+        raise FeatureNotSupported("IS JSON WITH UNIQUE KEYS", position=body.get("location"))
+    return binder.builder.call(_JSON_KINDS[body["item_type"]], [binder.bind(body["expr"])], body.get("location"))
+
+
+CALLS: dict[str, Callable[[BaseExpressionBinder, Node], plan.Expression]] = {
+    "FuncCall": bind_call, "CoalesceExpr": bind_coalesce, "MinMaxExpr": bind_greatest, "GroupingFunc": bind_grouping,
+    "SQLValueFunction": bind_value_function, "JsonIsPredicate": bind_is_json}

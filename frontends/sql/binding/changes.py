@@ -1,0 +1,442 @@
+"""INSERT, UPDATE, DELETE and MERGE to plans."""
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog.objects import Column, Index, Table, View
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import (
+    DuplicateColumn,
+    FeatureNotSupported,
+    GeneratedColumn,
+    InvalidColumnReference,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedObject,
+    WrongObjectType,
+)
+from phantomdb.core.tables.fields import DOCUMENT_COLUMN
+from phantomdb.core.values import BIGINT, BYTES, JSON
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.collections import FieldTargets, path_of
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.from_clause import FromBinder, FromItem
+from phantomdb.frontends.sql.binding.rows import parts_of, subquery_of
+from phantomdb.frontends.sql.binding.scope import Scope
+from phantomdb.frontends.sql.binding.select_list import select_item
+from phantomdb.frontends.sql.binding.subscripts import type_of_part, with_subscripts
+from phantomdb.frontends.sql.binding.updatable_views import UpdatableView, updatable
+from phantomdb.frontends.sql.definitions.expressions import INDEX, Columns
+from phantomdb.frontends.sql.routines.inlining import inlined
+from phantomdb.frontends.sql.syntax.hints import meant
+from phantomdb.frontends.sql.syntax.parse import Node, location_of, part
+
+_SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
+_VALUES_ONLY = {"valuesLists", "limitOption", "op"}          # of a SelectStmt that is nothing but rows
+
+
+class ChangeBinder:
+    """Binds one statement that changes rows."""
+
+    def __init__(self, queries: BaseQueryBinder) -> None:
+        self.queries, self.builder = queries, queries.builder
+        self.fields = FieldTargets(queries.builder, queries.names.fields)
+        self._alias = ""                                     # of the table that is changed
+        self._overriding = ""
+        self._view: UpdatableView | None = None              # that the statement names instead of a table
+
+    def bind(self, node: Node) -> plan.Change:
+        kind, body = part(node)
+        methods: dict[str, Callable[[Node], plan.Change]] = {
+            "InsertStmt": self._insert, "UpdateStmt": self._update, "DeleteStmt": self._delete,
+            "MergeStmt": self._merge}
+        tables, depth = self.queries.common_tables(body.get("withClause"), None)
+        try:
+            change = methods[kind](body)
+        finally:
+            del self.queries.common[depth:]
+        if self._view is not None and self.queries.names.keeps_views and not isinstance(change, plan.Merge):
+            change = replace(change, view=self._view.view.id)
+        if tables:
+            change = replace(change, source=plan.With(tuple(tables), change.source))
+        return change
+
+    def _target(self, body: Node) -> tuple[Table, str]:
+        """The table that is changed, and its name in the statement."""
+        name, schema, position = body["relname"], body.get("schemaname", ""), body.get("location")
+        if schema in ("information_schema", "pg_catalog"):
+            raise WrongObjectType(f'"{name}" cannot be changed', position=position)
+        relation = self.queries.names.find(name, schema, position)
+        if isinstance(relation, View):
+            self._view = updatable(self.queries.names.catalog, relation, position)
+            self.queries.names.used.add(self._view.table.id)
+            self._alias = body["alias"]["aliasname"] if "alias" in body else name
+            return self._view.table, self._alias
+        table = self.queries.names.table(name, schema, position)
+        if table.materialized is not None:
+            raise WrongObjectType(f'cannot change materialized view "{name}"', position=position, table=name)
+        self._alias = body["alias"]["aliasname"] if "alias" in body else name
+        return table, self._alias
+
+    def _view_checks(self) -> tuple[plan.ViewCheck, ...]:
+        return () if self._view is None else self._view.checks()
+
+    def _stored(self, table: Table, alias: str) -> FromItem:
+        """The table with its columns, or with those of the view that the statement names."""
+        item = FromBinder(self.queries, None).stored(table, alias)
+        return item if self._view is None else self._view.shown(item)
+
+    def _column(self, table: Table, target: Node) -> Column:
+        """The column that a ResTarget names."""
+        name = target["name"]
+        if self._view is not None:
+            return self._view.column(name, target.get("location"))
+        if table.is_flexible:
+            path = path_of(target, self._alias)
+            return (table.column(name) if len(path) == 1 else None) or self.fields.column(path)
+        column = table.column(name)
+        if column is None:
+            raise UndefinedColumn(f'column "{name}" of relation "{table.name}" does not exist'
+                                  f"{meant(name, (column.name for column in table.columns))}", column=name,
+                                  position=target.get("location"))
+        return column
+
+    def _assigned(self, table: Table, column: Column, value: plan.Expression, position: int | None) -> plan.Expression:
+        """`value` converted for the column or field."""
+        if column.id < 0:
+            return self.fields.value(table, column, value, position)
+        return self.builder.assign(value, column.type, column.name, position)
+
+    # ---------------------------------------------------------------- INSERT
+
+    def _insert(self, body: Node) -> plan.Insert:
+        relation, self._overriding = body["relation"], body["override"]
+        position = relation.get("location")
+        table, alias = self._target(relation)
+        named = "cols" in body
+        if table.is_flexible and not named and "selectStmt" in body:
+            raise SyntaxFailure(f'INSERT INTO "{table.name}" (_id, name, ...) or (_doc): a collection has no order of '
+                                "columns to go by", position=position)
+        if named:
+            columns = self._named_columns(table, body["cols"])
+        else:
+            columns = list(table.columns) if self._view is None else list(map(self._view.column,
+                                                                              self._view.view.column_names))
+        source, values = self._insert_source(body, table, columns, named)
+        assignments = []
+        for column, value in zip(columns, values, strict=False):
+            if self._is_default(column, value):
+                continue
+            assigned = value if isinstance(value, plan.Default) else self._assigned(
+                table, column, self.queries.untyped.get(value.id, value) if isinstance(value, plan.Column) else value,
+                position)
+            assignments.append(plan.Assignment(column.id, assigned))
+        if table.is_flexible:
+            assignments = list(self.fields.folded(table, assignments, None))
+        elif any("indirection" in target["ResTarget"] for target in body.get("cols", ())):
+            assignments = self._with_parts(table, body["cols"], assignments)
+        conflict = body.get("onConflictClause")
+        return plan.Insert(table.id, source, tuple(assignments),
+                           None if conflict is None else self._on_conflict(conflict, table, alias),
+                           self._returning(body, table, alias, Scope()), self._view_checks())
+
+    def _named_columns(self, table: Table, targets: Sequence[Node]) -> list[Column]:
+        bodies = [target["ResTarget"] for target in targets]
+        columns = [self._column(table, body) for body in bodies]
+        steps = [() if table.is_flexible else body.get("indirection", ()) for body in bodies]
+        for index, column in enumerate(columns):
+            if (first := columns.index(column)) < index and not (steps[first] and steps[index]):
+                raise DuplicateColumn(f'column "{column.name}" specified more than once',
+                                      position=location_of(targets[index]), column=column.name)
+        return [replace(column, type=type_of_part(column.type, own)) if own else column
+                for column, own in zip(columns, steps, strict=True)]
+
+    def _with_parts(self, table: Table, targets: Sequence[Node], assignments: list[plan.Assignment]
+                    ) -> list[plan.Assignment]:
+        """INSERT INTO t (tags[1], tags[2]): one assignment for each column, whose other parts are NULL."""
+        binder, left = ExpressionBinder(self.queries, Scope(), c.VALUES), list(assignments)
+        values: dict[int, plan.Expression] = {}
+        for target in (item["ResTarget"] for item in targets):
+            column = self._column(table, target)
+            if not left or left[0].target != column.id:      # it is generated
+                continue
+            value = left.pop(0).expression
+            if "indirection" in target:
+                if isinstance(value, plan.Default):
+                    raise FeatureNotSupported("cannot set an array element to DEFAULT", position=target.get("location"))
+                before = values.get(column.id) or plan.Literal(column.type, None)
+                value = with_subscripts(binder, before, target["indirection"], value, column.name)
+            values[column.id] = value
+        return [plan.Assignment(number, value) for number, value in values.items()]
+
+    def _is_default(self, column: Column, value: plan.Expression) -> bool:
+        """Whether a generated column gets DEFAULT; raises if it gets a value."""
+        if column.generated is None and column.identity != "always":
+            return False
+        if isinstance(value, plan.Default):
+            return True
+        if column.identity == "always" and self._overriding == _SYSTEM:
+            return False
+        if column.identity and self._overriding == _USER:
+            return True
+        hint = "; OVERRIDING SYSTEM VALUE allows it" if column.identity else ""
+        raise GeneratedColumn(f'cannot insert a non-DEFAULT value into column "{column.name}"{hint}',
+                              column=column.name)
+
+    def _insert_source(self, body: Node, table: Table, columns: list[Column], named: bool
+                       ) -> tuple[plan.Node, Sequence[plan.Expression]]:
+        """(plan, one expression for each column that gets a value)."""
+        if "selectStmt" not in body:                         # DEFAULT VALUES
+            return plan.Values((), ((),)), []
+        query = body["selectStmt"]["SelectStmt"]
+        if "valuesLists" in query and query.keys() <= _VALUES_ONLY:
+            return self._insert_values([row["List"]["items"] for row in query["valuesLists"]], table, columns, named)
+        for item in query.get("withClause", {}).get("ctes", ()):
+            if "SelectStmt" not in item["CommonTableExpr"]["ctequery"]:
+                raise FeatureNotSupported("WITH clause containing a data-modifying statement must be at the top level",
+                                          position=location_of(item))
+        bound = self.queries.bind(body["selectStmt"])
+        self._require_count(len(bound.columns), columns, named, location_of(query))
+        return bound.plan, bound.columns
+
+    def _insert_values(self, lists: list[list[Node]], table: Table, columns: list[Column], named: bool
+                       ) -> tuple[plan.Node, Sequence[plan.Expression]]:
+        binder = ExpressionBinder(self.queries, Scope(), c.VALUES)
+        lists = [binder.rows.spread(items) for items in lists]
+        width = len(lists[0])
+        self._require_count(width, columns, named, location_of(lists[0]))
+        rows = []
+        for items in lists:
+            if len(items) != width:
+                raise SyntaxFailure("VALUES lists must all be the same length", position=location_of(items))
+            rows.append([self._inserted(table, column, item, binder)
+                         for column, item in zip(columns, items, strict=False)])
+        values: list[plan.Expression] = []
+        kept: list[int] = []
+        for index, column in enumerate(columns[:width]):
+            if all(isinstance(row[index], plan.Default) for row in rows):
+                values.append(plan.Default(column.type))
+            else:
+                type_ = JSON if column.name == DOCUMENT_COLUMN and column.id < 0 else column.type
+                values.append(self.builder.column(type_, column.name))
+                kept.append(index)
+        outputs = tuple(value for value in values if isinstance(value, plan.Column))
+        return plan.Values(outputs, tuple(tuple(row[index] for index in kept) for row in rows)), values
+
+    def _inserted(self, table: Table, column: Column, item: Node, binder: ExpressionBinder) -> plan.Expression:
+        if "SetToDefault" in item:
+            return plan.Default(column.type)
+        value = binder.bind(item)
+        if self._is_default(column, value):                  # OVERRIDING USER VALUE
+            return plan.Default(column.type)
+        return self._assigned(table, column, value, location_of(item))
+
+    @staticmethod
+    def _require_count(count: int, columns: list[Column], named: bool, position: int | None) -> None:
+        if count > len(columns):
+            raise SyntaxFailure("INSERT has more expressions than target columns", position=position)
+        if count < len(columns) and named:
+            raise SyntaxFailure("INSERT has more target columns than expressions", position=position)
+
+    # ---------------------------------------------------------------- ON CONFLICT
+
+    def _on_conflict(self, body: Node, table: Table, alias: str) -> plan.OnConflict:
+        index = self._arbiter(body["infer"], table) if "infer" in body else None
+        if body["action"] == "ONCONFLICT_NOTHING":
+            return plan.OnConflict(index)
+        if index is None:
+            raise SyntaxFailure("ON CONFLICT DO UPDATE requires inference specification or constraint name",
+                                position=body.get("location"))
+        existing, proposed = (self._stored(table, name) for name in (alias, "excluded"))
+        # a name without a qualifier means the existing row
+        scope = Scope([*existing.scope.relations, *proposed.scope.relations], columns=existing.scope.columns)
+        assignments = self._assignments(body["targetList"], table, ExpressionBinder(self.queries, scope, c.SET))
+        condition = ExpressionBinder(self.queries, scope, c.WHERE).condition(body["whereClause"]) \
+            if "whereClause" in body else None
+        assert isinstance(existing.plan, plan.Scan) and isinstance(proposed.plan, plan.Scan)
+        return plan.OnConflict(index, assignments, existing.plan.columns, proposed.plan.columns, condition)
+
+    def _arbiter(self, body: Node, table: Table) -> int:
+        """Id of the unique index that ON CONFLICT names by its constraint, or by its columns and expressions."""
+        position = body.get("location")
+        if "conname" in body:
+            name = body["conname"]
+            if name == table.primary_key_name and not table.has_hidden_key:
+                return table.id
+            index = table.index(name)
+            if index is None or not index.is_unique:
+                raise UndefinedObject(f'constraint "{name}" for table "{table.name}" does not exist', position=position)
+            return index.id
+        wanted = {self._indexed(table, item["IndexElem"]) for item in body["indexElems"]}
+        if wanted == set(table.primary_key):
+            return table.id
+        for index in table.indexes:
+            if index.is_unique and _parts(index) == wanted and (index.predicate is None or "whereClause" in body or (
+                    self._view is not None and index.partition == self._view.view.id)):
+                return index.id
+        raise InvalidColumnReference("there is no unique or exclusion constraint matching the ON CONFLICT "
+                                     "specification", position=position)
+
+    def _indexed(self, table: Table, body: Node) -> int | plan.Expression:
+        """A column, or an expression as indexes keep it."""
+        if "name" in body:
+            return self._column(table, body).id
+        bound = ExpressionBinder(self.queries, Columns.of(table).scope, INDEX).settled(body["expr"])
+        bound = inlined(self.queries, bound)
+        return bound.id if isinstance(bound, plan.Column) else bound
+
+    # ---------------------------------------------------------------- UPDATE, DELETE
+
+    def _source(self, table: Table, alias: str, others: Sequence[Node], body: Node) -> tuple[FromItem, plan.Column]:
+        """The target with its ROW_KEY, beside the items of FROM or USING."""
+        item = self._stored(table, alias)
+        assert isinstance(item.plan, plan.Scan)
+        key = self.builder.column(BYTES, "row key")
+        item.plan = scan = plan.Scan(table.id, (*item.plan.columns, plan.ScanColumn(key, plan.ROW_KEY)))
+        if self._view is not None and not self.queries.names.keeps_views:
+            item.plan = self._view.restricted(item.plan, scan)
+        if not body["relation"].get("inh") and table.partitioning is not None and (
+                self._view is None or (self._view.view.partition and self._view.view.partition.partitioning)):
+            item.plan = plan.Filter(item.plan, plan.FALSE)   # ONLY: its rows are those of its partitions
+        item = FromBinder(self.queries, None, body).beside(item, others)
+        if "whereClause" in body:
+            condition = ExpressionBinder(self.queries, item.scope, c.WHERE).condition(body["whereClause"])
+            item.plan = plan.Filter(item.plan, condition)
+        return item, key
+
+    def _update(self, body: Node) -> plan.Update:
+        table, alias = self._target(body["relation"])
+        item, key = self._source(table, alias, body.get("fromClause", ()), body)
+        assignments = self._assignments(body["targetList"], table, ExpressionBinder(self.queries, item.scope, c.SET))
+        return plan.Update(table.id, item.plan, key, assignments, self._returning(body, table, alias, item.scope),
+                           self._view_checks())
+
+    def _delete(self, body: Node) -> plan.Delete:
+        table, alias = self._target(body["relation"])
+        item, key = self._source(table, alias, body.get("usingClause", ()), body)
+        return plan.Delete(table.id, item.plan, key, self._returning(body, table, alias, item.scope))
+
+    def _assignments(self, targets: Sequence[Node], table: Table, binder: ExpressionBinder
+                     ) -> tuple[plan.Assignment, ...]:
+        expressions: dict[int, plan.Expression] = {}
+        row: list[Node | plan.Expression] = []               # of (a, b) = ..., which the parser repeats for each column
+        for target in targets:
+            body = target["ResTarget"]
+            value: Node | plan.Expression = body["val"]
+            position, column = body.get("location"), self._column(table, body)
+            if isinstance(value, dict) and "MultiAssignRef" in value:
+                reference = value["MultiAssignRef"]
+                index = reference.get("colno", 0) - 1
+                row = row if index else self._row(reference, binder)
+                value = row[index]
+            steps = [] if table.is_flexible else body.get("indirection", [])
+            if column.id in expressions and not steps:
+                raise SyntaxFailure(f'multiple assignments to same column "{column.name}"', position=position)
+            if isinstance(value, dict) and "SetToDefault" in value:
+                expressions[column.id] = plan.Default(column.type)
+                continue
+            if column.generated is not None or column.identity == "always":
+                raise GeneratedColumn(f'column "{column.name}" can only be updated to DEFAULT', column=column.name,
+                                      position=position)
+            bound = binder.bind(value) if isinstance(value, dict) else value
+            if steps:
+                before = expressions.get(column.id) or binder.scope.find(column.name, self._alias)
+                assert isinstance(before, plan.Expression)
+                bound = with_subscripts(binder, before, steps, bound, column.name)
+            expressions[column.id] = self._assigned(table, column, bound, position)
+        assignments = tuple(plan.Assignment(number, value) for number, value in expressions.items())
+        if not table.is_flexible:
+            return assignments
+        document = next(relation.document for relation in binder.scope.relations if relation.table == table.id)
+        return self.fields.folded(table, assignments, document)
+
+    @staticmethod
+    def _row(reference: Node, binder: ExpressionBinder) -> list[Node | plan.Expression]:
+        """The value of each column in (a, b) = (1, 2) or (a, b) = (SELECT ...)."""
+        source, count = reference["source"], reference["ncolumns"]
+        values: list[Node | plan.Expression]
+        if (query := subquery_of(source)) is not None:
+            values = [*binder.rows.of_subquery(query, count)]
+        elif (parts := parts_of(source)) is not None:
+            values = [*binder.rows.spread(parts)]
+        elif count == 1:
+            values = [source]
+        else:
+            raise SyntaxFailure("a row or a subquery is expected behind (a, b) =", position=location_of(source))
+        if len(values) != count:
+            raise SyntaxFailure("number of columns does not match number of values", position=location_of(source))
+        return values
+
+    def _returning(self, body: Node, table: Table, alias: str, scope: Scope) -> plan.Returning | None:
+        if "returningList" not in body:
+            return None
+        stored = self._stored(table, alias)
+        assert isinstance(stored.plan, plan.Scan)
+        columns = stored.plan.columns
+        if self.queries.asks_system_columns and "onConflictClause" in body:
+            change = self.builder.column(BIGINT, "xmax")
+            columns = (*columns, plan.ScanColumn(change, plan.ROW_CHANGE))
+            stored.scope.relations[0].system[1] = "xmax", change
+        others = [relation for relation in scope.relations if relation.table != table.id or relation.alias != alias]
+        binder = ExpressionBinder(self.queries, Scope([*stored.scope.relations, *others]), c.RETURNING)
+        pairs = [pair for target in body["returningList"] for pair in select_item(target, binder)]
+        items = [plan.Item(self.builder.column(value.type, name), value)
+                 for name, value in ((name, self.builder.settle(value)) for name, value in pairs)]
+        return plan.Returning(tuple(name for name, _ in pairs), tuple(items), columns)
+
+    # ---------------------------------------------------------------- MERGE
+
+    def _merge(self, body: Node) -> plan.Merge:
+        table, alias = self._target(body["relation"])
+        if self._view is not None:
+            raise FeatureNotSupported("MERGE into a view", position=body["relation"]["RangeVar"].get("location")
+                                      if "RangeVar" in body["relation"] else body["relation"].get("location"))
+        binder = FromBinder(self.queries, None, body)
+        source = binder.item(body["sourceRelation"], Scope())
+        target = binder.stored(table, alias)
+        assert isinstance(target.plan, plan.Scan)
+        key = self.builder.column(BYTES, "row key")
+        target.plan = plan.Scan(table.id, (*target.plan.columns, plan.ScanColumn(key, plan.ROW_KEY)))
+        scope = Scope([*source.scope.relations, *target.scope.relations])
+        condition = ExpressionBinder(self.queries, scope, c.ON).condition(body["joinCondition"])
+        joined = plan.Join(plan.JoinKind.LEFT, source.plan, target.plan, condition)
+        clauses = [self._when(item["MergeWhenClause"], table, scope, source.scope)
+                   for item in body["mergeWhenClauses"]]
+        if "returningList" in body:
+            raise FeatureNotSupported("RETURNING in MERGE", position=location_of(body["returningList"]))
+        return plan.Merge(table.id, joined, key, tuple(clauses))
+
+    def _when(self, body: Node, table: Table, both: Scope, source: Scope) -> plan.MergeClause:
+        if body["matchKind"] == "MERGE_WHEN_NOT_MATCHED_BY_SOURCE":
+            raise FeatureNotSupported("WHEN NOT MATCHED BY SOURCE", position=location_of(body))
+        is_matched = body["matchKind"] == "MERGE_WHEN_MATCHED"
+        scope = both if is_matched else source
+        condition = ExpressionBinder(self.queries, scope, c.MERGE).condition(body["condition"]) \
+            if "condition" in body else None
+        action = plan.MergeAction(body["commandType"].removeprefix("CMD_").lower())
+        binder = ExpressionBinder(self.queries, scope, c.SET)
+        assignments: tuple[plan.Assignment, ...] = ()
+        if action is plan.MergeAction.UPDATE:
+            assignments = self._assignments(body["targetList"], table, binder)
+        elif action is plan.MergeAction.INSERT:
+            assignments = self._merge_insert(body, table, binder)
+        return plan.MergeClause(is_matched, condition, action, assignments)
+
+    def _merge_insert(self, body: Node, table: Table, binder: ExpressionBinder) -> tuple[plan.Assignment, ...]:
+        self._overriding, values = body["override"], body.get("values", [])
+        columns = self._named_columns(table, body["targetList"]) if "targetList" in body else list(table.columns)
+        if values:
+            self._require_count(len(values), columns, "targetList" in body, location_of(values))
+        assignments = []
+        for column, item in zip(columns, values, strict=False):
+            value = self._inserted(table, column, item, binder)
+            if not isinstance(value, plan.Default):
+                assignments.append(plan.Assignment(column.id, value))
+        return self.fields.folded(table, assignments, None) if table.is_flexible else tuple(assignments)
+
+
+def _parts(index: Index) -> set[int | plan.Expression | None]:
+    """Columns and expressions of an index."""
+    return {part.column if part.expression is None else part.expression.bound for part in index.columns}

@@ -1,0 +1,151 @@
+"""Collections in SQL: their columns, and how assignments to fields become one change of the document.
+
+    SELECT *                        _id, the known fields (core/tables/fields.py), _doc: the whole document
+    name, address.zip               any field, known or not, by its name or path
+    SET age = 1, address.zip = '1'  set fields(document, age, 1, address.zip, '1')
+    INSERT (_id, name) VALUES ...   the same with an empty document; _doc takes a whole one
+
+A known field has a type, as a column has. Documents need not keep to it: a statement that meets a value of another type
+is bound again with a type that accepts it (Builder.field_type).
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import Builder, is_untyped
+from phantomdb.core.query.errors import DuplicateColumn, QueryError
+from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.tables.fields import DOCUMENT_COLUMN, KnownFields, column_type
+from phantomdb.core.values import ANY, JSON, TEXT, Kind, Type, array
+from phantomdb.frontends.sql.syntax.parse import Node, text_of
+
+Path = tuple[str, ...]
+
+
+class CollectionFields:
+    """The known fields that one statement uses. `is_kept`: the statement is a view; its fields are `any`, so that it
+    fits all future documents. `versions`: of the known fields of each collection. `are_decisive`: with other known
+    fields the plan would differ, because the statement lists them or reads a value as the type of one."""
+
+    def __init__(self, known: Callable[[Table], KnownFields] | None = None, is_kept: bool = False) -> None:
+        self._known, self._is_kept = known, is_kept
+        self.versions: dict[int, int] = {}
+        self.are_decisive = False
+
+    def type_of(self, table: Table, path: Path) -> Type:
+        """The type of a field as a column; the path of _id is ()."""
+        field = None if self._is_kept else self._of(table).find(*(path or (FLEXIBLE_KEY,)))
+        if field is not None and field.type == ANY and not path:
+            self.are_decisive = True                         # the first document may give _id another type
+        return ANY if field is None else column_type(field.type)
+
+    def names(self, table: Table) -> list[str]:
+        """The known top-level fields except _id."""
+        hidden = (FLEXIBLE_KEY, DOCUMENT_COLUMN, FLEXIBLE_FIELDS)
+        return [field.name for field in self._of(table) if field.name not in hidden]
+
+    def _of(self, table: Table) -> KnownFields:
+        if self._known is None:
+            return KnownFields((), 0)
+        fields = self._known(table)
+        self.versions[table.id] = fields.version
+        return fields
+
+
+def columns(fields: CollectionFields, builder: Builder, table: Table, key: plan.Column, document: plan.Column
+            ) -> list[tuple[str, plan.Expression]]:
+    """The columns that `*` stands for."""
+    return [(FLEXIBLE_KEY, field(fields, builder, table, key, ())),
+            *((name, field(fields, builder, table, document, (name,))) for name in fields.names(table)),
+            (DOCUMENT_COLUMN, builder.call("whole document", [key, document]))]
+
+
+def field(fields: CollectionFields, builder: Builder, table: Table, document: plan.Column, path: Path
+          ) -> plan.Expression:
+    """One field. For _id the path is (), and `document` is its own column."""
+    if path == (FLEXIBLE_FIELDS,):                           # the column that stores the document
+        return document
+    type_ = builder.field_type(path, fields.type_of(table, path))
+    return plan.Field(type_, document, path) if path or type_ != ANY else document
+
+
+# -------------------------------------------------------------------- changes
+
+class FieldTargets:
+    """Fields that a statement sets, each as a column with a number of its own below zero."""
+
+    def __init__(self, builder: Builder, fields: CollectionFields) -> None:
+        self._builder, self._fields = builder, fields
+        self._paths: dict[int, Path] = {}
+
+    def column(self, path: Path) -> Column:
+        """The column of a path, always the same one."""
+        number = next((number for number, known in self._paths.items() if known == path), -2 - len(self._paths))
+        self._paths[number] = path
+        return Column(number, ".".join(path), ANY)
+
+    def value(self, table: Table, column: Column, value: plan.Expression, position: int | None) -> plan.Expression:
+        """A value converted for the field: a quoted literal to the known type of the field, a number to a type of
+        documents."""
+        builder, path = self._builder, self._paths[column.id]
+        if path == (DOCUMENT_COLUMN,):
+            return builder.call("read document", [value]) if is_untyped(value) else builder.assign(
+                value, JSON, column.name, position)
+        if isinstance(value, plan.Literal) and value.type.kind is Kind.JSON:
+            from phantomdb.core.query.functions.fields import floats
+            return plan.Literal(ANY, floats(value.value))
+        is_text = isinstance(value, plan.Literal) and is_untyped(value)
+        if is_text or (value.type.kind is Kind.DECIMAL and not _has_numerics(value)):
+            self._fields.are_decisive = True
+            known = self._fields.type_of(table, path)
+            if not is_text and known.kind is not Kind.DECIMAL:
+                value = builder.call("short float", [value])
+            elif is_text and known.kind not in (Kind.ANY, Kind.JSON):
+                try:
+                    value = builder.cast(value, known, is_explicit=False)
+                except QueryError:                           # the field may hold a text, too
+                    pass
+        return builder.assign(value, ANY, column.name, position)
+
+    def folded(self, table: Table, assignments: Iterable[plan.Assignment], document: plan.Expression | None
+               ) -> tuple[plan.Assignment, ...]:
+        """Turns assignments to fields into one assignment to the column of the document. `document`: its current value;
+        None: a new document."""
+        plain: list[plan.Assignment] = []
+        base = document or plan.Literal(JSON, {})
+        pairs: list[plan.Expression] = []
+        paths: list[Path] = []
+        for assignment in assignments:
+            path = self._paths.get(assignment.target)
+            if path is None:
+                plain.append(assignment)
+            elif path == (DOCUMENT_COLUMN,):
+                whole = assignment.expression
+                plain.append(plan.Assignment(table.columns[0].id, self._builder.call("document id", [whole])))
+                base = self._builder.call("document fields", [whole])
+            else:
+                if any(path[:len(other)] == other[:len(path)] for other in paths):
+                    raise DuplicateColumn(f'"{".".join(path)}" and another path set one field', column=".".join(path))
+                paths.append(path)
+                value = assignment.expression
+                pairs += [plan.Literal(array(TEXT), list(path)),
+                          plan.Literal(ANY, None) if isinstance(value, plan.Default) else value]
+        if pairs:
+            base = self._builder.call("set fields", [base, *pairs])
+        if base is not document and not any(item.target == table.columns[1].id for item in plain):
+            plain.append(plan.Assignment(table.columns[1].id, base))
+        return tuple(plain)
+
+
+def _has_numerics(value: plan.Expression) -> bool:
+    """Whether a part of it is a real numeric, and not just a literal with a fraction."""
+    return any(isinstance(part, (plan.Parameter, plan.Column, plan.Field, plan.Cast)) and part.type.kind is Kind.DECIMAL
+               for part in walk(value))
+
+
+def path_of(target: Node, alias: str) -> Path:
+    """The path of a field that SET or INSERT names; the name of the collection may come first."""
+    names = (target["name"], *(text_of(step) for step in target.get("indirection", ())))
+    return names[1:] if len(names) > 1 and names[0] == alias else names

@@ -1,0 +1,446 @@
+"""Expressions of SQL to expressions of the plan: one method for each kind of node of PostgreSQL's parser.
+
+Aggregates and window calls stay in the tree at first (plan.AggregateCall, plan.WindowCall); queries.py replaces them by
+columns. `Clause` says whether they are allowed. calls.py binds calls.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from phantomdb.core.catalog.objects import VALUE_ID, Domain
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import COMPARISONS, is_untyped
+from phantomdb.core.query.errors import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    IndeterminateDatatype,
+    QueryError,
+    SyntaxFailure,
+    UndefinedColumn,
+    WrongObjectType,
+)
+from phantomdb.core.query.planning.facts import VOLATILE, facts
+from phantomdb.core.query.planning.rewrite import transform
+from phantomdb.core.query.values.coercion import common_type, without_parameters
+from phantomdb.core.query.values.numbers import read_numeric
+from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, array
+from phantomdb.frontends.sql.binding import catalog_types
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.datatypes import domain_of, modifiers_of, name_of_type, type_of
+from phantomdb.frontends.sql.binding.intervals import with_fields
+from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_of
+from phantomdb.frontends.sql.binding.scope import Relation
+from phantomdb.frontends.sql.binding.set_returning import record_columns
+from phantomdb.frontends.sql.binding.steps import step_value
+from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part, text_of
+
+_PREFIXES = {"-": "negate"}
+_MATCHES = {"AEXPR_LIKE": "like", "AEXPR_ILIKE": "ilike", "AEXPR_SIMILAR": "similar to"}
+_ESCAPED = {sign + operator: (kind, function) for sign in ("", "!") for operator, kind, function in (
+    ("~~", "AEXPR_LIKE", "like_escape"), ("~~*", "AEXPR_ILIKE", "like_escape"),
+    ("~", "AEXPR_SIMILAR", "similar_to_escape"))}
+_EXACT = (Kind.INT, Kind.DECIMAL)
+_COLLATIONS = ("C", "POSIX", "default", "ucs_basic")
+
+
+class ExpressionBinder(BaseExpressionBinder):
+    """Binds expressions of one query level."""
+
+    @property
+    def rows(self) -> RowBinder:
+        return RowBinder(self)
+
+    def bind(self, node: Node) -> plan.Expression:
+        kind, body = part(node)
+        method = _METHODS.get(kind)
+        try:
+            if method is None:                               # a statement without calls does not load their code
+                from phantomdb.frontends.sql.binding.calls import CALLS
+                method = CALLS.get(kind)
+            if method is None:
+                raise FeatureNotSupported(f"{_UNSUPPORTED.get(kind, kind)} is not supported")
+            return method(self, body)
+        except QueryError as error:
+            if error.position is None:
+                error.position = location_of(node)
+            raise
+
+    # ---------------------------------------------------------------- leaves
+
+    def _constant(self, body: Node) -> plan.Expression:
+        if "ival" in body:
+            return self.builder.literal(body["ival"].get("ival", 0))
+        if "sval" in body:
+            return self.builder.literal(body["sval"].get("sval", ""))
+        if "boolval" in body:
+            return plan.TRUE if body["boolval"].get("boolval") else plan.FALSE
+        if "fval" in body:
+            return self._number(body["fval"]["fval"])
+        if "bsval" in body:
+            return self.builder.cast(plan.Literal(TEXT, body["bsval"]["bsval"]), BIT)
+        return self.builder.literal(None)
+
+    def _number(self, text: str) -> plan.Expression:
+        text = text.replace("_", "")
+        digits = text.removeprefix("-")
+        # int() is slow for long numbers, which may be out of range anyway
+        if digits.isdecimal() and len(digits) < 100:
+            return self.builder.literal(int(text))
+        if digits[:2].lower() in ("0x", "0o", "0b"):
+            return self.builder.literal(int(text, 0))
+        return self.builder.literal(read_numeric(text))
+
+    def _parameter(self, body: Node) -> plan.Expression:
+        if self.queries.variables is not None:
+            return self.queries.variables.numbered(body["number"])
+        return self.builder.parameter(body["number"] - 1, body.get("location"))
+
+    def _column(self, body: Node) -> plan.Expression:
+        names, position, variables = names_of(body["fields"]), body.get("location"), self.queries.variables
+        if "A_Star" in body["fields"][-1]:
+            return self.rows.starred({"ColumnRef": body}) or self.rows.of_star(names, position)
+        if variables is not None and (variable := variables.resolve(self.scope, names)) is not None:
+            return variable
+        value = self.scope.resolve(names, position)
+        return self.rows.of_relation(value) if isinstance(value, Relation) else value
+
+    def _row(self, body: Node) -> plan.Expression:
+        return self.rows.constructed(body.get("args", []))
+
+    def _default(self, _body: Node) -> plan.Expression:
+        raise SyntaxFailure("DEFAULT is not allowed in this context")
+
+    # ---------------------------------------------------------------- operators
+
+    def _operation(self, body: Node) -> plan.Expression:
+        return _OPERATIONS[body["kind"]](self, body)
+
+    def _operator(self, body: Node) -> plan.Expression:
+        """a + b + c + ... without a call for each: a sum may have hundreds of parts."""
+        chain = [body]
+        while "lexpr" in body and kind_of(body["lexpr"]) == "A_Expr":
+            body = body["lexpr"]["A_Expr"]
+            if body["kind"] != "AEXPR_OP" or "lexpr" not in body:
+                break
+            chain.append(body)
+        value = self._applied(chain[-1], None)
+        for outer in reversed(chain[:-1]):
+            value = self._applied(outer, value)
+        return value
+
+    def _applied(self, body: Node, left: plan.Expression | None) -> plan.Expression:
+        """One operator; `left`: its first operand, if that is bound already."""
+        operator, right, position = names_of(body["name"])[-1], body["rexpr"], body.get("location")
+        if "lexpr" not in body:
+            if operator == "+":
+                return self.bind(right)
+            return self.builder.call(_PREFIXES.get(operator, operator), [self.bind(right)], position)
+        if left is None and operator in _ESCAPED and names_of(right.get("FuncCall", {}).get("funcname", []))[-1:] == [
+                _ESCAPED[operator][1]]:                      # as dumps write LIKE ... ESCAPE and SIMILAR TO
+            return self._match(body | {"kind": _ESCAPED[operator][0]})
+        if left is None:
+            if operator in COMPARISONS and parts_of(body["lexpr"]) is not None and (
+                    parts_of(right) is not None or subquery_of(right) is not None):
+                return self.rows.comparison(operator, body["lexpr"], right)
+            left = self.bind(body["lexpr"])
+        other = self.bind(right)
+        if operator in COMPARISONS and (left.type.composite or other.type.composite):
+            return self.rows.compared_whole(operator, left, other, position)
+        value = self.builder.call(operator, [left, other], position)
+        return catalog_types.of_call(self.builder, operator, [left], value) if left.type.alias == "json" else value
+
+    def _any(self, body: Node) -> plan.Expression:
+        """a = ANY (array); with a subquery it is a SubLink."""
+        operator = names_of(body["name"])[-1]
+        word = "any" if body["kind"] == "AEXPR_OP_ANY" else "all"
+        value, items = self.bind(body["lexpr"]), self.bind(body["rexpr"])
+        if is_untyped(items):
+            items = self.builder.cast(items, array(self.builder.settle(value).type))
+        if (items.type.element or items.type).element is not None and value.type.element is None and not (
+                isinstance(value, plan.Literal) and str(value.value).startswith("{")):
+            items = self.builder.call("all elements", [items])
+        if is_untyped(value) and items.type.element is not None:
+            value = self.builder.cast(value, items.type.element)
+        return self.builder.call(f"{_LIKES.get(operator, operator)} {word}", [value, items], body.get("location"))
+
+    def _logic(self, body: Node) -> plan.Expression:
+        """a AND b AND c as one call: a condition of a thousand parts must not be a thousand levels deep."""
+        word = body["boolop"].removesuffix("_EXPR")
+        parts = [self.condition(item, word) for item in body["args"]]
+        return self.builder.negate(parts[0]) if word == "NOT" else plan.Call(BOOL, word.lower(), tuple(parts))
+
+    def _null_test(self, body: Node) -> plan.Expression:
+        is_negated = body["nulltesttype"] == "IS_NOT_NULL"
+        value = self.settled(body["arg"])
+        if value.type.composite is not None:
+            return self.rows.test(self.builder.parts(value).fields, is_negated)
+        return plan.Call(BOOL, "is not null" if is_negated else "is null", (value,))
+
+    def _boolean_test(self, body: Node) -> plan.Expression:
+        name = body["booltesttype"].lower().replace("_", " ")
+        return plan.Call(BOOL, name, (self.builder.condition(self.bind(body["arg"]), "IS", body.get("location")),))
+
+    def _distinct(self, body: Node) -> plan.Expression:
+        is_negated = body["kind"] == "AEXPR_NOT_DISTINCT"
+        left, right = self.bind(body["lexpr"]), self.bind(body["rexpr"])
+        if left.type.composite is not None and right.type.composite is not None:
+            differ = self.rows.differ(left, right)
+            return self.builder.negate(differ) if is_negated else differ
+        return self.builder.call("is not distinct from" if is_negated else "is distinct from", [left, right],
+                                 body.get("location"))
+
+    def _nullif(self, body: Node) -> plan.Expression:
+        return self.builder.call("nullif", [self.bind(body["lexpr"]), self.bind(body["rexpr"])], body.get("location"))
+
+    def _match(self, body: Node) -> plan.Expression:
+        """LIKE, ILIKE and SIMILAR TO; ESCAPE makes a call of the pattern."""
+        pattern = body["rexpr"]
+        patterns = [pattern]
+        if "FuncCall" in pattern and names_of(pattern["FuncCall"]["funcname"])[-1] in (
+                "like_escape", "similar_to_escape"):
+            patterns = pattern["FuncCall"]["args"]
+        call = self.builder.call(_MATCHES[body["kind"]], self.bind_all([body["lexpr"], *patterns]),
+                                 body.get("location"))
+        return self.builder.negate(call) if names_of(body["name"])[-1].startswith("!") else call
+
+    def _between(self, body: Node) -> plan.Expression:
+        kind, operand, position = body["kind"], body["lexpr"], body.get("location")
+        low, high = body["rexpr"]["List"]["items"]
+        inside: plan.Expression
+        if parts_of(operand) is not None:
+            inside = self._both_rows(operand, low, high)
+            if kind.endswith("SYM"):
+                inside = plan.Call(BOOL, "or", (inside, self._both_rows(operand, high, low)))
+        else:
+            value, first, last = self.bind_all([operand, low, high])
+            inside = self._inside(value, first, last, position)
+            if kind.endswith("SYM"):
+                inside = plan.Call(BOOL, "or", (inside, self._inside(value, last, first, position)))
+        return self.builder.negate(inside) if kind.startswith("AEXPR_NOT") else inside
+
+    def _inside(self, value: plan.Expression, low: plan.Expression, high: plan.Expression, position: int | None
+                ) -> plan.Expression:
+        return plan.Call(BOOL, "and", (self.builder.compare(">=", value, low, position),
+                                       self.builder.compare("<=", value, high, position)))
+
+    def _both_rows(self, row: Node, low: Node, high: Node) -> plan.Expression:
+        return plan.Call(BOOL, "and", (self.rows.comparison(">=", row, low), self.rows.comparison("<=", row, high)))
+
+    def _in(self, body: Node) -> plan.Expression:
+        items, operand, position = body["rexpr"]["List"]["items"], body["lexpr"], body.get("location")
+        inside: plan.Expression
+        if parts_of(operand) is not None:
+            inside = self.rows.among(operand, items)
+        else:
+            value, *others = self.bind(operand), *self.bind_all(items)
+            if len(others) == 1 and isinstance(others[0], plan.Parameter) and others[0].type.kind is Kind.ARRAY and (
+                    value.type.kind is not Kind.ARRAY):
+                inside = self._in_list(value, others[0], position)
+            elif value.type.composite is not None:
+                inside = plan.Call(BOOL, "or", tuple([self.rows.compared_whole("=", value, other, position)
+                                                      for other in others]))
+            else:
+                inside = plan.Call(BOOL, "in", tuple(self.builder.unify([value, *self._listed(value, others)], "IN",
+                                                                        position)))
+        return self.builder.negate(inside) if names_of(body["name"])[-1] == "<>" else inside
+
+    def _listed(self, value: plan.Expression, items: list[plan.Expression]) -> list[plan.Expression]:
+        """Several items without columns get a common type with the value, as in PostgreSQL: beside a real, 0.1 is a
+        real. A single one is compared as by `=`, in double precision."""
+        fixed = [item for item in items if not facts(item).columns]
+        if len(fixed) < 2 or common_type([each.type for each in (value, *fixed) if not is_untyped(each)]) != REAL:
+            return items
+        return [self.builder.cast(item, REAL, is_explicit=False) if item in fixed else item for item in items]
+
+    def _in_list(self, value: plan.Expression, items: plan.Parameter, position: int | None) -> plan.Expression:
+        """x IN (?) with a list. Texts in it are read as values of x's type, like literals in a statement."""
+        values: plan.Expression = items
+        is_for_real = value.type == REAL and items.type.element is not None and items.type.element.kind in _EXACT
+        if is_for_real or (items.type.element == TEXT and not is_untyped(value)):
+            values = self.builder.cast(items, array(without_parameters(value.type)), position=position)
+        return self.builder.call("= any", [value, values], position)
+
+    def _collate(self, body: Node) -> plan.Expression:
+        if names_of(body["collname"])[-1] not in _COLLATIONS:
+            raise FeatureNotSupported('collations other than "C" are not supported: text is ordered by code point')
+        return self.bind(body["arg"])
+
+    # ---------------------------------------------------------------- conversions, CASE, arrays
+
+    def _cast(self, body: Node) -> plan.Expression:
+        type_name, argument = body["typeName"], body["arg"]
+        position = location_of(argument) if "A_Const" in argument else location_of(body)
+        name = name_of_type(type_name)
+        if name == "interval" and "typmods" in type_name and "arrayBounds" not in type_name:
+            return with_fields(self, argument, modifiers_of(type_name), position)
+        target = type_of(type_name, self.queries.names)
+        if "A_ArrayExpr" not in argument:
+            value = self.bind(argument)
+        elif target.element is not None and target.element.composite is not None:        # each row by its own types
+            return plan.Call(target, "array", tuple([self.builder.cast(self.bind(node), target.element)
+                                                     for node in argument["A_ArrayExpr"].get("elements", ())]))
+        else:
+            value = self._items(argument["A_ArrayExpr"], has_type=True)
+        if target.composite is not None and "RowExpr" in argument:
+            return self.rows.as_type(value, target, position)
+        value = catalog_types.converted(self.builder, value, target, position)
+        if (domain := domain_of(type_name, self.queries.names)) is not None:
+            return self._as_domain(value, domain)
+        return value
+
+    def _as_domain(self, value: plan.Expression, domain: Domain) -> plan.Expression:
+        """`value`, which has the domain's base type, checked against the conditions of the domain."""
+        def substituted(part: object) -> object:
+            return value if isinstance(part, plan.Column) and part.id == VALUE_ID else part
+
+        conditions = [(f'value for domain {domain.name} violates check constraint "{check.name}"',
+                       transform(check.condition.bound, substituted)) for check in domain.checks]
+        if not domain.is_nullable:
+            conditions.append((f"domain {domain.name} does not allow null values",
+                               plan.Call(BOOL, "is not null", (value,))))
+        for message, condition in conditions:
+            value = self.builder.call("under condition", [value, condition, self.builder.literal(message)])
+        return value
+
+    def _array(self, body: Node) -> plan.Expression:
+        return self._items(body, has_type=False)
+
+    def _items(self, body: Node, *, has_type: bool) -> plan.Expression:
+        """ARRAY[...]; an empty one needs a cast."""
+        nodes = body.get("elements", ())
+        if not nodes and not has_type:
+            raise IndeterminateDatatype("cannot determine type of empty array", position=body.get("location"))
+        items = [self._items(node["A_ArrayExpr"], has_type=has_type) if "A_ArrayExpr" in node else self.bind(node)
+                 for node in nodes]
+        return self.builder.array(items, body.get("location"))
+
+    def _case(self, body: Node) -> plan.Expression:
+        subject = self.bind(body["arg"]) if "arg" in body else None
+        branches: list[tuple[plan.Expression, plan.Expression]] = []
+        compared = []
+        for item in body["args"]:
+            branch = item["CaseWhen"]
+            if subject is None:
+                condition = self.condition(branch["expr"], "CASE WHEN")
+            else:
+                compared.append(self.bind(branch["expr"]))
+                condition = self.builder.compare("=", self.bind(body["arg"]) if branches else subject, compared[-1],
+                                                 branch.get("location"))
+            branches.append((condition, self.bind(branch["result"])))
+        default = body.get("defresult")
+        values = [item["CaseWhen"]["result"] for item in body["args"]] + ([] if default is None else [default])
+        try:
+            case = self.builder.case(branches, None if default is None else self.bind(default))
+        except DatatypeMismatch as error:
+            error.position = error.position or location_of(values[-1])
+            raise
+        if subject is None or len(branches) == 1 or not facts(subject).traits & VOLATILE:
+            return case
+        place = self.builder.call("first equal", [subject, *compared], body.get("location"))
+        return plan.Call(case.type, "choice", (place, *(value for _, value in case.branches), case.default))
+
+    def _indirection(self, body: Node) -> plan.Expression:
+        """a[1], a[1:2], (a).b"""
+        first = body["indirection"][0]
+        relation = self.rows.whole(body["arg"]) if "String" in first else None
+        if relation is not None and relation.document is not None:       # any field of a collection
+            value = self.scope.resolve([relation.alias, text_of(first)], body["arg"]["ColumnRef"].get("location"))
+            assert isinstance(value, plan.Expression)
+            return self.subscripted(value, body["indirection"][1:])
+        if "String" in first and (columns := record_columns(self, body["arg"])) is not None:
+            if (column := dict(columns).get(text_of(first))) is None:
+                raise UndefinedColumn(f'column "{text_of(first)}" not found in data type record', column=text_of(first))
+            return self.subscripted(column, body["indirection"][1:])
+        return self.subscripted(self.bind(body["arg"]), body["indirection"])
+
+    def subscripted(self, value: plan.Expression, steps: Sequence[Node]) -> plan.Expression:
+        if len(steps) > 1 and value.type.kind is Kind.ARRAY and any(
+                step.get("A_Indices", {}).get("is_slice") for step in steps):
+            return self._slices(value, steps)
+        for step in steps:
+            kind, body = part(step)
+            if kind == "A_Indices":
+                value = self._subscript(value, body)
+            elif kind == "String" and isinstance(value, plan.Field):
+                value = plan.Field(ANY, value.document, (*value.path, text_of(step)))
+            elif kind == "String" and value.type.kind is Kind.ANY:
+                value = plan.Field(ANY, value, (text_of(step),))
+            elif kind == "String" and value.type.composite is not None:
+                value = self.builder.field(value, text_of(step))
+            elif kind == "String" or value.type.composite is None:
+                raise WrongObjectType(f"column notation applied to type {value.type}, which is not a composite type")
+        return value
+
+    def _slices(self, value: plan.Expression, steps: Sequence[Node]) -> plan.Expression:
+        """Of several dimensions; a single number n stands for 1:n."""
+        bounds = []
+        for step in steps:
+            if "A_Indices" not in step:
+                raise FeatureNotSupported("fields of composite values are not supported")
+            for name, open_bound in (("lidx", 1), ("uidx", (1 << 31) - 1)):
+                bound = step["A_Indices"].get(name)
+                bounds.append(self.builder.literal(open_bound) if bound is None else
+                              self.builder.cast(self.bind(bound), INT))
+        return self.builder.call("slices", [value, self.builder.array(bounds)])
+
+    def _subscript(self, value: plan.Expression, body: Node) -> plan.Expression:
+        if value.type.kind is Kind.ANY:
+            value = self.builder.cast(value, JSON)
+        if body.get("is_slice"):                             # a missing bound is that of the array
+            bounds = [catalog_types.position_in(self.builder, value.type, self.builder.cast(self.bind(body[name]), INT))
+                      for name in ("lidx", "uidx") if name in body]
+            name = "slice" if len(bounds) == 2 else "slice from" if "lidx" in body else "slice to"
+            return self.builder.call(name, [value, *bounds]) if bounds else value
+        index = catalog_types.position_in(self.builder, value.type, self.bind(body["uidx"]))
+        if value.type.alias == "name":
+            return self.builder.call("substr", [value, index, self.builder.literal(1)])
+        return self.builder.call("->" if value.type.kind is Kind.JSON else "subscript", [value, index])
+
+    # ---------------------------------------------------------------- subqueries
+
+    def _subquery(self, body: Node) -> plan.Expression:
+        kind, query = body["subLinkType"], body["subselect"]
+        if "lockingClause" in query["SelectStmt"] and "operName" not in body:
+            if kind == "EXPR_SUBLINK":
+                return step_value(self.queries, query, is_array=False)
+            if kind == "ANY_SUBLINK" and parts_of(body["testexpr"]) is None:
+                return self.builder.call("= any", [
+                    self.bind(body["testexpr"]), step_value(self.queries, query, is_array=True)],
+                    body.get("location"))
+        if kind in ("ANY_SUBLINK", "ALL_SUBLINK"):
+            operator = names_of(body["operName"])[-1] if "operName" in body else "="
+            return self.rows.subquery_comparison(_LIKES.get(operator, operator), kind[:3].lower(), body["testexpr"],
+                                                 query)
+        bound = self.queries.subquery(query, self)
+        if kind == "EXISTS_SUBLINK":
+            return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, bound.plan, bound.columns)
+        if len(bound.columns) != 1:
+            raise SyntaxFailure("subquery must return only one column")
+        if kind == "ARRAY_SUBLINK":
+            bound = self.queries.settled(bound)
+            return plan.Subquery(array(bound.columns[0].type), plan.SubqueryKind.ARRAY, bound.plan, bound.columns)
+        return plan.Subquery(bound.columns[0].type, plan.SubqueryKind.SCALAR, bound.plan, bound.columns)
+
+
+_LIKES = {"~~": "like", "~~*": "ilike", "!~~": "not like", "!~~*": "not ilike"}
+_Method = Callable[[ExpressionBinder, Node], plan.Expression]
+_OPERATIONS: dict[str, _Method] = {
+    "AEXPR_OP": ExpressionBinder._operator, "AEXPR_OP_ANY": ExpressionBinder._any,
+    "AEXPR_OP_ALL": ExpressionBinder._any, "AEXPR_DISTINCT": ExpressionBinder._distinct,
+    "AEXPR_NOT_DISTINCT": ExpressionBinder._distinct, "AEXPR_NULLIF": ExpressionBinder._nullif,
+    "AEXPR_IN": ExpressionBinder._in, "AEXPR_LIKE": ExpressionBinder._match, "AEXPR_ILIKE": ExpressionBinder._match,
+    "AEXPR_SIMILAR": ExpressionBinder._match, "AEXPR_BETWEEN": ExpressionBinder._between,
+    "AEXPR_NOT_BETWEEN": ExpressionBinder._between, "AEXPR_BETWEEN_SYM": ExpressionBinder._between,
+    "AEXPR_NOT_BETWEEN_SYM": ExpressionBinder._between}
+_METHODS: dict[str, _Method] = {
+    "A_Const": ExpressionBinder._constant, "ParamRef": ExpressionBinder._parameter,
+    "ColumnRef": ExpressionBinder._column, "SetToDefault": ExpressionBinder._default,
+    "A_Expr": ExpressionBinder._operation, "BoolExpr": ExpressionBinder._logic,
+    "NullTest": ExpressionBinder._null_test, "BooleanTest": ExpressionBinder._boolean_test,
+    "CollateClause": ExpressionBinder._collate, "TypeCast": ExpressionBinder._cast,
+    "A_ArrayExpr": ExpressionBinder._array, "CaseExpr": ExpressionBinder._case,
+    "A_Indirection": ExpressionBinder._indirection, "SubLink": ExpressionBinder._subquery,
+    "RowExpr": ExpressionBinder._row}
+_UNSUPPORTED = {
+    "CurrentOfExpr": "WHERE CURRENT OF", "XmlExpr": "XML",
+    "MergeSupportFunc": "merge_action()"}

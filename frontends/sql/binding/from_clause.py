@@ -1,0 +1,403 @@
+"""FROM: tables, subqueries, functions and the joins between them."""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from phantomdb.core._ext.dataclass import dataclass, replace
+from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.catalog.objects import Table, View
+from phantomdb.core.query import context, plan
+from phantomdb.core.query.errors import (
+    DuplicateAlias,
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    InvalidColumnReference,
+    UndefinedColumn,
+    UndefinedFunction,
+    UndefinedTable,
+)
+from phantomdb.core.query.functions.registry import FunctionKind
+from phantomdb.core.query.planning.facts import ROUTINE, facts
+from phantomdb.core.query.planning.rewrite import outputs, renumbered, transform
+from phantomdb.core.roles import Role
+from phantomdb.core.values import BIGINT, BYTES, DOUBLE, OID, Kind
+from phantomdb.frontends.sql.binding import catalog_types, collections, record_sets
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.missing_rows import optional
+from phantomdb.frontends.sql.binding.output_names import output_name
+from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
+from phantomdb.frontends.sql.binding.steps import is_step, step_table
+from phantomdb.frontends.sql.routines.calls import bind_rows
+from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part, text_of
+
+_JOINS = {"JOIN_INNER": plan.JoinKind.INNER, "JOIN_LEFT": plan.JoinKind.LEFT, "JOIN_RIGHT": plan.JoinKind.RIGHT,
+          "JOIN_FULL": plan.JoinKind.FULL}
+# Functions whose column has a name of its own.
+_WITH_VALUE = {"jsonb_array_elements", "jsonb_array_elements_text", "json_array_elements", "json_array_elements_text"}
+_PG_SCHEMAS = ("information_schema", "pg_catalog")
+
+
+@dataclass(slots=True)
+class FromItem:
+    """A part of FROM: its plan, and the names in it."""
+
+    plan: plan.Node
+    scope: Scope
+
+
+class FromBinder:
+    """Binds the FROM of one SELECT. `outer`: the scope around the SELECT. `statement`: all that may name its items."""
+
+    def __init__(self, queries: BaseQueryBinder, outer: Scope | None, statement: Node | None = None) -> None:
+        self.queries, self.outer, self._statement = queries, outer, statement
+        self.builder = queries.builder
+
+    def bind(self, nodes: Sequence[Node]) -> FromItem:
+        """The items of FROM; without any, one row without columns."""
+        if not nodes:
+            return FromItem(plan.Values((), ((),)), Scope(outer=self.outer))
+        return self.beside(self.item(nodes[0], Scope(outer=self.outer)), nodes[1:])
+
+    def beside(self, left: FromItem, nodes: Sequence[Node]) -> FromItem:
+        """Further items, after commas. A join inside an item does not see the items before it."""
+        for node in nodes:
+            left = self._join(left, self.item(node, left.scope), plan.JoinKind.CROSS, None, node)
+        return left
+
+    # ---------------------------------------------------------------- joins
+
+    def _joined(self, body: Node, before: Scope) -> FromItem:
+        left = self.item(body["larg"], before)
+        # LATERAL on the right may name what comes before the join, and its left side
+        seen = Scope([*before.relations, *left.scope.relations], self.outer, before.columns + left.scope.columns)
+        right = self.item(body["rarg"], seen)
+        kind, names = _JOINS[body["jointype"]], None
+        if body.get("join_using_alias"):
+            raise FeatureNotSupported("an alias behind USING", position=location_of(body))
+        if "usingClause" in body:
+            names = names_of(body["usingClause"])
+        elif body.get("isNatural"):
+            known = {name for name, _ in left.scope.columns}
+            names = [name for name, _ in right.scope.columns if name in known]
+        if kind is plan.JoinKind.INNER and not names and "quals" not in body:
+            kind = plan.JoinKind.CROSS
+        item = self._join(left, right, kind, body.get("quals"), body["rarg"], names)
+        if "alias" in body:                                  # the alias hides the names inside
+            item.scope = Scope([Relation("", item.scope.columns)], self.outer)
+            self._rename(item, body["alias"])
+        return item
+
+    def _join(self, left: FromItem, right: FromItem, kind: plan.JoinKind, condition: Node | None, node: Node,
+              names: list[str] | None = None) -> FromItem:
+        """`node`: the item on the right."""
+        taken = {(relation.alias, relation.schema) for relation in left.scope.relations if relation.alias}
+        for relation in right.scope.relations:
+            if (relation.alias, relation.schema) in taken:
+                raise DuplicateAlias(f'table name "{relation.alias}" specified more than once',
+                                     position=location_of(node))
+        relations = [*left.scope.relations, *right.scope.relations]
+        columns = left.scope.columns + right.scope.columns
+        bound: plan.Expression | None = None
+        if names is not None:
+            bound, merged = self._using(left, right, kind, names, node)
+            columns = merged + [column for column in columns if column[0] not in names]
+            if bound is None and kind is not plan.JoinKind.CROSS:
+                bound = plan.TRUE
+        scope = Scope(relations, self.outer, columns)
+        if condition is not None:
+            bound = ExpressionBinder(self.queries, scope, c.ON).condition(condition)
+        is_lateral = _may_look_left(node)
+        if is_lateral and kind not in (plan.JoinKind.CROSS, plan.JoinKind.INNER, plan.JoinKind.LEFT):
+            if not facts(right.plan).columns.isdisjoint([column.id for column in outputs(left.plan)]):
+                raise InvalidColumnReference("invalid reference to FROM-clause entry: the combining JOIN type must be "
+                                             "INNER or LEFT for a LATERAL reference", position=location_of(node))
+            is_lateral = False
+        first, second = left.plan, right.plan
+        if kind in (plan.JoinKind.RIGHT, plan.JoinKind.FULL):
+            first = optional(self.queries, first, left.scope.relations, self._statement)
+        if kind in (plan.JoinKind.LEFT, plan.JoinKind.FULL):
+            second = optional(self.queries, second, right.scope.relations, self._statement)
+        return FromItem(plan.Join(kind, first, second, bound, is_lateral), scope)
+
+    def _using(self, left: FromItem, right: FromItem, kind: plan.JoinKind, names: list[str], node: Node
+               ) -> tuple[plan.Expression | None, NamedColumns]:
+        """The condition of USING (names), and the column of the join that each of them becomes."""
+        position = location_of(node)
+        tests: list[plan.Expression] = []
+        merged: NamedColumns = []
+        for name in names:
+            sides: list[plan.Expression] = []
+            for item, word in ((left, "left"), (right, "right")):
+                if not item.scope.named(name):
+                    raise UndefinedColumn(f'column "{name}" specified in USING clause does not exist in {word} table',
+                                          position=position, column=name)
+                column = item.scope.find(name, position=position)
+                assert isinstance(column, plan.Expression)
+                sides.append(column)
+            tests.append(self.builder.compare("=", sides[0], sides[1], position))
+            if kind is plan.JoinKind.FULL:
+                merged.append((name, self.builder.call("coalesce", sides, position)))
+            else:
+                merged.append((name, sides[1] if kind is plan.JoinKind.RIGHT else sides[0]))
+        return self.builder.both(*tests), merged
+
+    # ---------------------------------------------------------------- items
+
+    def item(self, node: Node, before: Scope) -> FromItem:
+        """One item of FROM. `before`: the items before it, for LATERAL and functions."""
+        kind, body = part(node)
+        if kind == "RangeVar":
+            return self._table(body)
+        if kind == "JoinExpr":
+            return self._joined(body, before)
+        if kind == "RangeSubselect" and is_step(body["subquery"]):
+            return self._rename(self._common(step_table(self.queries, body["subquery"]), ""), body.get("alias"))
+        if kind == "RangeSubselect":
+            outer = self.outer
+            if body.get("lateral"):
+                outer = Scope(before.relations, self.outer, before.columns)
+                outer.clause = c.FROM
+            query = self.queries.bind(body["subquery"], outer)
+            query = self.queries.settled(query)
+            item = FromItem(query.plan, Scope([Relation("", list(zip(query.names, query.columns, strict=True)))],
+                                              self.outer))
+            return self._rename(item, body.get("alias"))
+        if kind == "RangeFunction":
+            return self._function(body, before)
+        if kind == "RangeTableSample" and "repeatable" not in body:
+            return self._sample(body, before)
+        raise FeatureNotSupported("TABLESAMPLE" if kind == "RangeTableSample" else f"{kind} in FROM",
+                                  position=location_of(node))
+
+    def _table(self, body: Node) -> FromItem:
+        """A relation by its name; with AS OF SYSTEM TIME, as defined at that moment."""
+        queries, now = self.queries, self.queries.names
+        then = queries.names = queries.past.get(body.get("location", -1), now)
+        then.keeps_views = now.keeps_views
+        try:
+            item = self._relation(body)
+        finally:
+            queries.names = now
+        if then is not now and isinstance(item.plan, plan.Scan) and now.catalog.get(item.plan.table) is None:
+            table = then.catalog.table(item.plan.table)      # dropped since, so that only its last rules are left
+            if table.has_row_security and (role := context.current().role) is not Role.ADMIN:
+                raise InsufficientPrivilege(f'permission denied: the policies of "{table.name}" hid rows from {role}')
+        return item
+
+    def _relation(self, body: Node) -> FromItem:
+        name, schema, position = body["relname"], body.get("schemaname", ""), body.get("location")
+        alias = body.get("alias", {}).get("aliasname", "")
+        database = body.get("catalogname")
+        if database and database != self.queries.names.database.name:
+            raise FeatureNotSupported(f"cross-database references are not implemented: {database}.{schema}.{name}",
+                                      position=position)
+        moment = bind_moment(self.queries, position)
+        if not schema and (common := self.queries.common_table(name)) is not None:
+            item = self._common(common, name)
+        elif schema in _PG_SCHEMAS or (
+                not schema and self.queries.names.find(name) is None and name.startswith("pg_")):
+            item = self._virtual(name, schema, position)
+        else:
+            if isinstance(sequence := self.queries.names.find(name, schema, position), SequenceObject):
+                return self._rename(self._sequence(sequence, alias or name), body.get("alias"))
+            relation_or_view = self.queries.names.relation(name, schema, position)
+            if isinstance(relation_or_view, View):
+                item = self._view(relation_or_view)
+                if moment is not None:
+                    item.plan, moment = read_as_of(item.plan, moment), None
+            else:
+                item, moment = self.stored(relation_or_view, alias or name, moment), None
+            self._of_partitions(item, relation_or_view, is_only=not body.get("inh"))
+        if moment is not None:
+            raise FeatureNotSupported("AS OF SYSTEM TIME is only for tables and views", position=position)
+        return self._rename(item, body.get("alias"))
+
+    def _of_partitions(self, item: FromItem, relation: Table | View, *, is_only: bool) -> None:
+        """A partition has the column tableoid, and ONLY a partitioned table has no rows."""
+        shown, divided = item.scope.relations[0], relation.partition if isinstance(relation, View) else relation
+        if isinstance(relation, View) and divided is not None and self.queries.asks_system_columns:
+            shown.system = [self._table_oid(relation, [column for _, column in shown.columns])]
+        if is_only and divided is not None and divided.partitioning is not None:
+            item.plan = plan.Filter(item.plan, plan.FALSE)
+
+    def _common(self, table: CommonTable, alias: str) -> FromItem:
+        """A query of WITH by its name, or the rows of a step that runs before the statement."""
+        number, names, types = table
+        columns = [self.builder.column(type_, column) for column, type_ in zip(names, types, strict=True)]
+        relation = Relation(alias, list(zip(names, columns, strict=True)))
+        return FromItem(plan.CommonScan(number, tuple(columns)), Scope([relation], self.outer))
+
+    def stored(self, table: Table, alias: str, as_of: plan.Expression | None = None) -> FromItem:
+        """All columns of a table; the optimizer drops unused ones."""
+        columns = [self.builder.column(column.type, column.name) for column in table.columns]
+        scanned = tuple(plan.ScanColumn(column, stored.id)
+                        for column, stored in zip(columns, table.columns, strict=True))
+        relation = Relation(alias, [(column.name, column) for column in columns], self._schema(table, alias), table.id,
+                            {item.column.id: item.stored for item in scanned})
+        if self.queries.asks_system_columns:
+            key = self.builder.column(BYTES, "ctid")
+            scanned = (*scanned, plan.ScanColumn(key, plan.ROW_KEY))
+            relation.system = [("ctid", key), ("xmax", plan.Literal(BIGINT, 0)), self._table_oid(table, columns)]
+        if table.is_flexible:
+            fields, (key, document) = self.queries.names.fields, columns
+            relation.columns = collections.columns(fields, self.builder, table, key, document)
+            relation.document, relation.field = document, partial(
+                collections.field, fields, self.builder, table, document)
+        return FromItem(plan.Scan(table.id, scanned, as_of), Scope([relation], self.outer))
+
+    def _table_oid(self, relation: Table | View, columns: Sequence[plan.Expression]) -> tuple[str, plan.Expression]:
+        from phantomdb.frontends.sql.partitions.rows import table_oid
+        return "tableoid", table_oid(self.queries.names.catalog, relation.id, columns)
+
+    def _schema(self, relation: Table | View, alias: str) -> str:
+        """The schema that may qualify the name; an alias takes none."""
+        return self.queries.names.catalog.schema_by_id(relation.schema).name if alias == relation.name else ""
+
+    def _view(self, view: View) -> FromItem:
+        if self.queries.names.keeps_views:
+            columns = tuple(map(self.builder.column, view.column_types, view.column_names))
+            query = plan.Query(plan.ViewScan(view.id, tuple([
+                plan.ScanColumn(column, position) for position, column in enumerate(columns, 1)])), (), columns)
+        else:
+            self.queries.calls_routines |= bool(facts(view.query.plan).traits & ROUTINE)
+            query = renumbered(view.query, self.builder.column, self.queries.new_table)
+        relation = Relation(view.name, list(zip(view.column_names, query.columns, strict=True)),
+                            self._schema(view, view.name))
+        return FromItem(query.plan, Scope([relation], self.outer))
+
+    def _sequence(self, sequence: SequenceObject, alias: str) -> FromItem:
+        """The state of a sequence, as one row."""
+        tree, columns, shown = self._table_function("sequence state", [plan.Literal(BIGINT, sequence.id)], alias, None)
+        return FromItem(tree, Scope([Relation(alias, list(zip(shown, columns, strict=True)))], self.outer))
+
+    def _virtual(self, name: str, schema: str, position: int | None) -> FromItem:
+        table = self.queries.names.virtual(name, schema)
+        if table is None:
+            raise UndefinedTable(f'relation "{schema + "." if schema else ""}{name}" does not exist', position=position,
+                                 table=name)
+        columns = [(column, self.builder.column(type_, column)) for column, type_ in table.columns]
+        node = plan.VirtualTable(table.name, tuple(plan.ScanColumn(column, index)
+                                                   for index, (_, column) in enumerate(columns)))
+        relation = Relation(name, list(columns), schema, system=[("tableoid", plan.Literal(OID, table.oid))])
+        return FromItem(node, Scope([relation], self.outer))
+
+    def _sample(self, body: Node, before: Scope) -> FromItem:
+        """TABLESAMPLE: each row has the same chance, whatever the method."""
+        item, builder = self.item(body["relation"], before), self.builder
+        percent = builder.cast(ExpressionBinder(self.queries, Scope(), c.FROM).bind(body["args"][0]), DOUBLE)
+        chance = builder.call("*", [builder.call("random", []), plan.Literal(DOUBLE, 100.0)])
+        return FromItem(plan.Filter(item.plan, builder.compare("<", chance, percent)), item.scope)
+
+    # ---------------------------------------------------------------- functions
+
+    def _function(self, body: Node, before: Scope) -> FromItem:
+        """generate_series(1, 3) AS g(n), unnest(a, b) WITH ORDINALITY, ..."""
+        if len(body["functions"]) > 1:
+            raise FeatureNotSupported("ROWS FROM with several functions", position=location_of(body))
+        call, definitions = body["functions"][0]["List"]["items"]
+        binder = ExpressionBinder(self.queries, Scope(before.relations, self.outer, before.columns), c.FROM)
+        is_call = kind_of(call) == "FuncCall"
+        name = names_of(call["FuncCall"]["funcname"])[-1] if is_call else output_name(call)
+        arguments: list[Node] = call["FuncCall"].get("args", []) if is_call else []
+        alias = body.get("alias", {}).get("aliasname", "") or name
+        if name in record_sets.POPULATING and len(arguments) == 2:
+            tree, named = record_sets.populated(self.builder, name, binder.bind(arguments[0]),
+                                                binder.bind(arguments[1]), location_of(body))
+            return self._rename(FromItem(tree, Scope([Relation(alias, named)], self.outer)), body.get("alias"))
+        if definitions or "coldeflist" in body:
+            tree, named = record_sets.bind(
+                self.builder, self.queries.names, name, binder.bind_all(arguments),
+                body.get("coldeflist") or definitions["List"]["items"], location_of(body))
+            return self._rename(FromItem(tree, Scope([Relation(alias, named)], self.outer)), body.get("alias"))
+        if is_call and (rows := bind_rows(binder, call["FuncCall"], alias)) is not None:
+            tree, named = rows
+            is_value = len(named) == 1 and not body.get("ordinality")
+            if body.get("ordinality"):
+                tree = replace(tree, ordinality=(number := self.builder.column(BIGINT, "ordinality")))
+                named.append(("ordinality", number))
+            return self._rename(FromItem(tree, Scope([Relation(alias, named, is_value=is_value)], self.outer)),
+                                body.get("alias"))
+        kind = self.builder.kind_of(name, len(arguments)) if is_call else FunctionKind.SCALAR
+        ordinality = None
+        if kind is FunctionKind.TABLE:
+            tree, columns, shown = self._table_function(name, binder.bind_all(arguments), alias, location_of(call))
+            if body.get("ordinality"):
+                ordinality = self.builder.column(BIGINT, "ordinality")
+                tree = replace(tree, ordinality=ordinality)
+        elif kind is None and is_call:
+            raise UndefinedFunction(f"function {name} does not exist", position=location_of(call))
+        elif kind is FunctionKind.SCALAR and not body.get("ordinality"):         # a table of one row
+            value = binder.settled(call)
+            columns, shown = [self.builder.column(value.type, name)], [alias]
+            row = plan.Project(plan.Values((), ((),)), (plan.Item(columns[0], value),))
+            return self._rename(FromItem(row, Scope([Relation(alias, [(alias, columns[0])])], self.outer)),
+                                body.get("alias"))
+        else:
+            raise FeatureNotSupported(f"{name} in FROM", position=location_of(call))
+        named = [*zip(shown, columns, strict=True)]
+        if name == "generate_subscripts" and catalog_types.counts_from_zero(tree.arguments[0].type):
+            named = [(shown[0], catalog_types.of_call(self.builder, name, [*tree.arguments], columns[0]))]
+        is_value = len(named) == 1 and ordinality is None
+        if len(columns) == 1 and (composite := columns[0].type.composite) is not None:       # unnest() of rows
+            named, is_value = [*zip(composite.names, self.builder.parts(columns[0]).fields, strict=True)], False
+        relation = Relation(alias, named, is_value=is_value)
+        if ordinality is not None:
+            named.append(("ordinality", ordinality))
+        return self._rename(FromItem(tree, Scope([relation], self.outer)), body.get("alias"))
+
+    def _table_function(self, name: str, arguments: list[plan.Expression], alias: str, position: int | None
+                        ) -> tuple[plan.TableFunction, list[plan.Column], list[str]]:
+        from phantomdb.core.query.functions.registry import resolve
+        if name == "unnest" and len(arguments) > 1:
+            types = [argument.type.element for argument in arguments]
+            if any(argument.type.kind is not Kind.ARRAY for argument in arguments):
+                raise UndefinedFunction("unnest takes arrays", position=position)
+            columns = [self.builder.column(type_, name) for type_ in types if type_ is not None]
+            return plan.TableFunction(name, tuple(arguments), tuple(columns)), columns, [name] * len(columns)
+        call = self.builder.call(name, arguments, position)
+        overload = resolve(name, [argument.type for argument in call.arguments]).overload
+        if overload.columns:
+            columns = [self.builder.column(type_, column) for column, type_ in overload.columns]
+            shown = [column for column, _ in overload.columns]
+        else:
+            shown = ["value" if name in _WITH_VALUE else alias]
+            columns = [self.builder.column(call.type, shown[0])]
+        return plan.TableFunction(name, call.arguments, tuple(columns)), columns, shown
+
+    @staticmethod
+    def _rename(item: FromItem, alias: Node | None) -> FromItem:
+        """AS alias (a, b, c)"""
+        if alias is None:
+            return item
+        relation, names = item.scope.relations[0], [text_of(name) for name in alias.get("colnames", ())]
+        relation.alias, relation.schema = alias["aliasname"], ""
+        if len(names) > len(relation.columns):
+            raise InvalidColumnReference(f'table "{relation.alias}" has {len(relation.columns)} columns available but '
+                                         f"{len(names)} columns specified")
+        for index, name in enumerate(names):
+            relation.columns[index] = (name, relation.columns[index][1])
+        return item
+
+
+def bind_moment(queries: BaseQueryBinder, location: int | None) -> plan.Expression | None:
+    """AS OF SYSTEM TIME after the name of a table."""
+    node = queries.as_of.pop(location, None) if location is not None else None
+    return None if node is None else ExpressionBinder(queries, Scope(), c.AS_OF).bind(node)
+
+
+def _may_look_left(node: Node) -> bool:
+    """Whether an item may use the ones before it: LATERAL, or a function, which needs no keyword; inside a join,
+    too."""
+    kind, body = part(node)
+    if kind == "JoinExpr":
+        return _may_look_left(body["larg"]) or _may_look_left(body["rarg"])
+    return kind == "RangeFunction" or bool(kind == "RangeSubselect" and body.get("lateral"))
+
+
+def read_as_of(tree: plan.Node, moment: plan.Expression) -> plan.Node:
+    """A view as of a moment reads all its tables as of that moment."""
+    return transform(tree, lambda part: replace(part, as_of=moment)
+                     if isinstance(part, plan.Scan | plan.ViewScan) and part.as_of is None else part)

@@ -1,0 +1,287 @@
+"""GROUP BY: from expressions with aggregates in them to an Aggregate node and expressions over its columns.
+
+    SELECT a + 1, sum(b) * 2 FROM t GROUP BY a + 1 HAVING count(*) > 1
+
+    Filter(c8 > 1)
+      Aggregate(keys c6 = c1 + 1; c7 = sum(c2), c8 = count(*))        SELECT list over it: c6, c7 * 2
+        Scan(c1 = a, c2 = b)
+
+An expression that equals a key becomes the column of that key. Any other column of the input is an error, unless its
+table is grouped by its whole primary key: it depends on that key, and becomes a key as well.
+"""
+from __future__ import annotations
+
+from itertools import product
+from typing import Any
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import GroupingError, StatementTooComplex
+from phantomdb.core.query.planning.facts import SUBQUERY, facts
+from phantomdb.core.query.planning.rewrite import references, substitute, transform, walk
+from phantomdb.core.values import INT
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.computed import ComputedColumns
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.from_clause import FromItem
+from phantomdb.frontends.sql.binding.select_list import referenced_item
+from phantomdb.frontends.sql.binding.set_returning import in_step
+from phantomdb.frontends.sql.syntax.parse import Node, location_of, part, text_of
+
+MAX_GROUPING_SETS = 4096
+MAX_CUBE = 12
+
+
+class Grouping:
+    """The grouping of one SELECT."""
+
+    def __init__(self, queries: BaseQueryBinder, source: FromItem, clause: list[Node], is_distinct: bool,
+                 items: list[tuple[str, plan.Expression]], having: plan.Expression | None) -> None:
+        self.queries, self.builder, self.source, self.having = queries, queries.builder, source, having
+        self.clause, self.is_distinct, self.items = clause, is_distinct, items
+        self.keys: list[plan.Item] = []
+        self.aggregates: dict[plan.AggregateCall, plan.Column] = {}
+        self.grouping_calls: dict[tuple[int, ...], plan.Column] = {}
+        self.sets: list[tuple[int, ...]] | None = None
+        self._own = source.scope.numbers()
+        self._outer: set[int] = set()                        # columns of the queries around this one
+        outer = source.scope.outer
+        while outer is not None:
+            self._outer |= outer.numbers()
+            outer = outer.outer
+
+    def bound(self, tree: plan.Node, functions: list[plan.TableFunction]) -> plan.Node:
+        """Binds GROUP BY. Takes those of the set-returning `functions` of the SELECT list out that the rows are grouped
+        by, and joins them below."""
+        if not self.clause:
+            return tree
+        self._bind_clause()
+        used = references(tuple([item.expression for item in self.keys]))
+        grouped = [function for function in functions if function.columns[0].id in used]
+        if not grouped:
+            return tree
+        functions[:] = [function for function in functions if function not in grouped]
+        self._own |= {function.columns[0].id for function in grouped}
+        return plan.Join(plan.JoinKind.CROSS, tree, in_step(grouped), is_lateral=True)
+
+    def apply(self, tree: plan.Node, parts: Any) -> tuple[plan.Node, Any]:
+        """(plan, parts) with the grouping in the plan; the same when there is nothing to group."""
+        if not self.clause and self.having is None and not self._has_aggregate(parts):
+            return tree, parts
+        self._add_dependent_columns(parts)
+        if self.sets is not None:
+            parts = tuple(type(part)(map(self._constant_key, part)) for part in parts)
+        parts = tuple(type(part)(substitute(tuple(part), self._replace)) for part in parts)
+        having = substitute(self.having, self._replace) if self.having is not None else None
+        self._require_grouped((parts, having))
+        computed = ComputedColumns(self.builder)
+        calls = [plan.Item(column, _with_one_value(call, computed)) for call, column in self.aggregates.items()]
+        tree = plan.Aggregate(computed.below(tree), tuple(self.keys), tuple(calls),
+                              None if self.sets is None else tuple(self.sets),
+                              tuple((column, positions) for positions, column in self.grouping_calls.items()))
+        return (plan.Filter(tree, having) if having is not None else tree), parts
+
+    def _constant_key(self, value: Any) -> Any:
+        """A constant that is a key is NULL in the sets that leave the key out; elsewhere a constant is just itself."""
+        if isinstance(value, plan.Literal):
+            settled = self.builder.settle(value)
+            return next((item.column for item in self.keys if item.expression == settled), value)
+        return value
+
+    # ---------------------------------------------------------------- the clause
+
+    def _bind_clause(self) -> None:
+        """GROUP BY a, b, ROLLUP (c), GROUPING SETS (...): the product of all its parts."""
+        plain: list[int] = []
+        factors: list[list[tuple[int, ...]]] = []
+        for node in self.clause:
+            if "GroupingSet" in node:
+                factors.append(self._sets(node["GroupingSet"]))
+            else:
+                plain += self._members(node)
+        if not factors:
+            return
+        if plain:
+            factors.append([tuple(plain)])
+        count = 1
+        for factor in factors:
+            count *= len(factor)
+        if count > MAX_GROUPING_SETS:
+            raise StatementTooComplex(f"more than {MAX_GROUPING_SETS} grouping sets", position=location_of(self.clause))
+        sets = [tuple(dict.fromkeys(key for part in parts for key in part)) for parts in product(*factors)]
+        self.sets = list({frozenset(keys): keys for keys in sets}.values()) if self.is_distinct else sets
+
+    def _sets(self, body: Node) -> list[tuple[int, ...]]:
+        """GROUPING SETS, ROLLUP, CUBE or () as sets of keys."""
+        kind = body["kind"]
+        if kind == "GROUPING_SET_EMPTY":
+            return [()]
+        if kind == "GROUPING_SET_SETS":
+            result: list[tuple[int, ...]] = []
+            for node in body["content"]:
+                result += self._sets(node["GroupingSet"]) if "GroupingSet" in node else [self._members(node)]
+            return result
+        members = [self._members(node) for node in body["content"]]
+        if kind == "GROUPING_SET_ROLLUP":
+            return [sum(members[:count], ()) for count in range(len(members), -1, -1)]
+        if len(members) > MAX_CUBE:
+            raise StatementTooComplex(f"CUBE is limited to {MAX_CUBE} elements", position=body.get("location"))
+        return [sum((member for bit, member in enumerate(members) if mask >> (len(members) - 1 - bit) & 1), ())
+                for mask in range((1 << len(members)) - 1, -1, -1)]
+
+    def _members(self, node: Node) -> tuple[int, ...]:
+        """(a, b) are two keys; ROW(a, b) would be one."""
+        row = node.get("RowExpr")
+        if row is not None and row["row_format"] == "COERCE_IMPLICIT_CAST":
+            return tuple(self._key(item) for item in row["args"])
+        return (self._key(node),)
+
+    def _key(self, node: Node) -> int:
+        """The index of a key, which is added if it is new."""
+        expression = self.builder.settle(self._meaning(node))
+        for index, item in enumerate(self.keys):
+            if _is_same(item.expression, expression):
+                return index
+        if self._has_aggregate([expression]):
+            raise GroupingError("aggregate functions are not allowed in GROUP BY", position=location_of(node))
+        self.keys.append(plan.Item(self.builder.column(expression.type, getattr(expression, "name", "")), expression))
+        return len(self.keys) - 1
+
+    def _meaning(self, node: Node) -> plan.Expression:
+        """An input column, or else the number or name of an output, or else an expression."""
+        kind, body = part(node)
+        if kind == "A_Const" and "ival" in body:
+            value = referenced_item(node, self.items, "GROUP BY")
+            if value is not None:
+                return value
+        if kind == "ColumnRef" and len(body["fields"]) == 1:
+            name = text_of(body["fields"][0])
+            if not self.source.scope.named(name):
+                for known, value in self.items:
+                    if known == name:
+                        return value
+        return ExpressionBinder(self.queries, self.source.scope, c.GROUP_BY).bind(node)
+
+    # ---------------------------------------------------------------- the expressions over it
+
+    def _replace(self, part: Any, inside: bool) -> Any:
+        for item in self.keys:
+            if _is_same(item.expression, part) and not isinstance(part, plan.Literal):
+                return item.column
+        if isinstance(part, plan.AggregateCall):
+            if not self._is_own(part, inside):
+                return None if inside else part              # it belongs to an inner or an outer query
+            if self._has_aggregate([part.arguments, part.order_by, part.condition]):
+                raise GroupingError("aggregate function calls cannot be nested")
+            if part not in self.aggregates:
+                self.aggregates[part] = self.builder.column(part.type, part.name)
+            return self.aggregates[part]
+        if inside:
+            return None
+        if isinstance(part, plan.WindowCall):
+            # sum(x) OVER (...) is not an aggregate of this level, but its arguments may contain some
+            call = part.call
+            rebuilt = plan.AggregateCall(call.type, call.name, substitute(call.arguments, self._replace),
+                                         call.is_distinct, substitute(call.order_by, self._replace),
+                                         None if call.condition is None else substitute(call.condition, self._replace))
+            return plan.WindowCall(part.type, rebuilt, substitute(part.partition_by, self._replace),
+                                   substitute(part.order_by, self._replace), part.frame, part.ignore_nulls)
+        if isinstance(part, plan.Call) and part.name == "grouping":
+            return self._grouping_call(part)
+        return None
+
+    def _grouping_call(self, call: plan.Call) -> plan.Column:
+        indexes = []
+        for argument in call.arguments:
+            index = next((index for index, item in enumerate(self.keys) if _is_same(item.expression, argument)), None)
+            if index is None:
+                raise GroupingError("arguments to GROUPING must be grouping expressions of the associated query level")
+            indexes.append(index)
+        if not 0 < len(indexes) < 32:
+            raise GroupingError("GROUPING has between 1 and 31 arguments")
+        if tuple(indexes) not in self.grouping_calls:
+            self.grouping_calls[tuple(indexes)] = self.builder.column(INT, "grouping")
+        return self.grouping_calls[tuple(indexes)]
+
+    def _is_own(self, call: plan.AggregateCall, inside: bool) -> bool:
+        """Whether an aggregate belongs to this level. Its columns decide: one in a subquery may, one here may not."""
+        used = references((call.arguments, call.order_by, call.condition))
+        if inside:
+            return bool(used & self._own) and used <= self._own | self._outer
+        return not used or not used <= self._outer
+
+    def _has_aggregate(self, parts: Any) -> bool:
+        """Whether an aggregate of this level is called; a call with OVER does not count."""
+        is_there = False
+
+        def look(part: Any, inside: bool) -> Any:
+            nonlocal is_there
+            if isinstance(part, plan.WindowCall) and not inside:
+                inner = (part.call.arguments, part.call.order_by, part.partition_by, part.order_by)
+                is_there = is_there or self._has_aggregate([inner])
+                return part
+            is_there = is_there or (isinstance(part, plan.AggregateCall) and self._is_own(part, inside))
+            return None
+
+        substitute(_tuples(parts), look)
+        return is_there
+
+    def _add_dependent_columns(self, parts: Any) -> None:
+        grouped = {part.id for item in self.keys if isinstance(part := _key_itself(item.expression), plan.Column)}
+        if self.sets is not None or not grouped:
+            return
+        for relation in self.source.scope.relations:
+            if relation.table is None:
+                continue
+            table = self.queries.names.catalog.table(relation.table)
+            by_source = {source: number for number, source in relation.sources.items()}
+            if not table.has_hidden_key and all(by_source.get(key) in grouped for key in table.primary_key):
+                used = {part.id: part for part in walk((tuple(tuple(part) for part in parts), self.having))
+                        if isinstance(part, plan.Column) and part.id in relation.sources and part.id not in grouped}
+                for column in used.values():
+                    self.keys.append(plan.Item(self.builder.column(column.type, column.name), column))
+
+    def _require_grouped(self, parts: Any) -> None:
+        own = self._own
+        for inner in walk(_tuples(parts)):
+            if isinstance(inner, plan.Field) and isinstance(inner.document, plan.Column) and inner.document.id in own:
+                name = ".".join(inner.path) or inner.document.name
+                raise GroupingError(f'field "{name}" must appear in the GROUP BY clause or be used in an aggregate '
+                                    "function", column=name)
+            if isinstance(inner, plan.Column) and inner.id in own:
+                relation = next((r.alias for r in self.source.scope.relations
+                                 if any(value == inner for _, value in r.columns)), "")
+                shown = f"{relation}.{inner.name}" if relation else inner.name
+                raise GroupingError(f'column "{shown}" must appear in the GROUP BY clause or be used in an aggregate '
+                                    "function", column=inner.name)
+
+
+def _is_same(key: plan.Expression, other: plan.Expression) -> bool:
+    """Whether two expressions are equal, apart from the numbers that their subqueries give to their own columns."""
+    if key.__class__ is not other.__class__ or not facts(key).traits & SUBQUERY:
+        return key == other
+    return _numbered_alike(key) == _numbered_alike(other)
+
+
+def _numbered_alike(expression: plan.Expression) -> plan.Expression:
+    outer, numbers = facts(expression).columns, dict[int, int]()
+    return transform(expression, lambda part: plan.Column(part.type, numbers.setdefault(part.id, -len(numbers)))
+                     if isinstance(part, plan.Column) and part.id not in outer else part)
+
+
+def _key_itself(expression: plan.Expression) -> plan.Expression:
+    """The stored column behind the _id of a collection, which expressions read as a field with a type."""
+    return expression.document if isinstance(expression, plan.Field) and not expression.path else expression
+
+
+def _with_one_value(call: plan.AggregateCall, computed: ComputedColumns) -> plan.AggregateCall:
+    """DISTINCT sorts its values: computing them once makes the sorted and the aggregated ones the same."""
+    if not call.is_distinct or not call.order_by:
+        return call
+    return replace(call, arguments=tuple(map(computed.column, call.arguments)), order_by=tuple([
+        replace(key, expression=computed.column(key.expression)) for key in call.order_by]))
+
+
+def _tuples(parts: Any) -> Any:
+    return tuple(_tuples(part) for part in parts) if isinstance(parts, (list, tuple)) else parts

@@ -1,0 +1,84 @@
+"""rank(3) WITHIN GROUP (ORDER BY x): the rank that a value would have among the rows, found by counting.
+
+    rank         1 + the rows before it              percent_rank   the share of the rows that are before it
+    dense_rank   1 + the different rows before it    cume_dist      the share of all rows, it included, not after it
+"""
+from __future__ import annotations
+
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import UndefinedFunction
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.syntax.parse import Node
+
+HYPOTHETICAL = {"rank", "dense_rank", "percent_rank", "cume_dist"}
+_ONE = {"A_Const": {"ival": {"ival": 1}}}
+
+
+def bind_hypothetical(binder: BaseExpressionBinder, name: str, arguments: list[Node], body: Node) -> plan.Expression:
+    """Binds the nodes that the parser would make of an expression with these counts."""
+    keys = [item["SortBy"] for item in body["agg_order"]]
+    if len(keys) != len(arguments):
+        raise UndefinedFunction(f"{name} takes as many arguments as ORDER BY has, {len(keys)}",
+                                position=body.get("location"))
+    pairs = list(zip(keys, arguments, strict=True))
+    condition = [body["agg_filter"]] if "agg_filter" in body else []
+    before = _call("count", agg_star=True, agg_filter=_all(*condition, _before(pairs)))
+    total = _call("count", agg_star=True, **({"agg_filter": condition[0]} if condition else {}))
+    if name == "rank":
+        return binder.bind(_operator("+", before, _ONE))
+    if name == "dense_rank":
+        row = {"RowExpr": {"args": [key["node"] for key in keys], "row_format": "COERCE_EXPLICIT_CALL"}}
+        return binder.bind(_operator("+", _call("count", args=[row], agg_distinct=True, agg_filter=_all(
+            *condition, _before(pairs))), _ONE))
+    if name == "percent_rank":
+        part = _operator("/", _as_float(before), {"A_Expr": {
+            "kind": "AEXPR_NULLIF", "name": [{"String": {"sval": "="}}], "lexpr": total,
+            "rexpr": {"A_Const": {"ival": {}}}}})
+        return binder.bind({"CoalesceExpr": {"args": [part, {"A_Const": {"ival": {}}}]}})
+    same = _all(*(_comparison("AEXPR_NOT_DISTINCT", "=", key["node"], value) for key, value in pairs))
+    not_after = _call("count", agg_star=True, agg_filter=_all(*condition, _any(_before(pairs), same)))
+    return binder.bind(_operator("/", _as_float(_operator("+", not_after, _ONE)), _operator("+", total, _ONE)))
+
+
+def _before(pairs: list[tuple[Node, Node]]) -> Node:
+    """Whether a row stands before the values."""
+    (key, value), *rest = pairs
+    is_descending = key["sortby_dir"] == "SORTBY_DESC"
+    nulls_first = is_descending if key["sortby_nulls"] == "SORTBY_NULLS_DEFAULT" else (
+        key["sortby_nulls"] == "SORTBY_NULLS_FIRST")
+    first, last = (key["node"], value) if nulls_first else (value, key["node"])
+    is_before = _any(_operator(">" if is_descending else "<", key["node"], value),
+                     _all(_null_test("IS_NULL", first), _null_test("IS_NOT_NULL", last)))
+    if not rest:
+        return is_before
+    return _any(is_before, _all(_comparison("AEXPR_NOT_DISTINCT", "=", key["node"], value), _before(rest)))
+
+
+# -------------------------------------------------------------------- nodes as the parser makes them
+
+def _call(name: str, **options: object) -> Node:
+    return {"FuncCall": {"funcname": [{"String": {"sval": name}}], "funcformat": "COERCE_EXPLICIT_CALL", **options}}
+
+
+def _comparison(kind: str, name: str, left: Node, right: Node) -> Node:
+    return {"A_Expr": {"kind": kind, "name": [{"String": {"sval": name}}], "lexpr": left, "rexpr": right}}
+
+
+def _operator(name: str, left: Node, right: Node) -> Node:
+    return _comparison("AEXPR_OP", name, left, right)
+
+
+def _all(*conditions: Node) -> Node:
+    return conditions[0] if len(conditions) == 1 else {"BoolExpr": {"boolop": "AND_EXPR", "args": list(conditions)}}
+
+
+def _any(*conditions: Node) -> Node:
+    return {"BoolExpr": {"boolop": "OR_EXPR", "args": list(conditions)}}
+
+
+def _null_test(kind: str, value: Node) -> Node:
+    return {"NullTest": {"arg": value, "nulltesttype": kind}}
+
+
+def _as_float(value: Node) -> Node:
+    return {"TypeCast": {"arg": value, "typeName": {"names": [{"String": {"sval": "float8"}}], "typemod": -1}}}

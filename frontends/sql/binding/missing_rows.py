@@ -1,0 +1,62 @@
+"""Tells a row that an outer join lacks, whose whole value is NULL, from a row whose columns are all NULL.
+
+A column that cannot be NULL shows the difference. A relation without one gets a constant column below the join, but
+only if the statement takes it as a whole row, since that column limits the planner.
+"""
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING
+
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.query import plan
+from phantomdb.core.query.planning.rewrite import outputs
+from phantomdb.core.values import BOOL
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+    from phantomdb.frontends.sql.binding.scope import Relation
+    from phantomdb.frontends.sql.syntax.parse import Node
+
+
+def optional(queries: BaseQueryBinder, side: plan.Node, relations: Sequence[Relation], statement: Node | None
+             ) -> plan.Node:
+    """Sets `presence` for the relations on a side that an outer join may lack, and returns the plan of that side."""
+    unclear = []
+    for relation in relations:
+        if not relation.presence:
+            relation.presence = [column for _, column in relation.columns]
+            table = queries.names.catalog.get(relation.table or 0)
+            if not isinstance(table, Table) or all(column.is_nullable for column in table.columns):
+                unclear.append(relation)
+    named = set(_whole_rows(statement)) if unclear else set()
+    marked = [relation for relation in unclear if relation.alias in named and not _is_grouped(relation, statement)]
+    if not marked:
+        return side
+    marker = queries.builder.column(BOOL, marked[0].alias)
+    for relation in marked:
+        relation.presence = [marker]
+    return plan.Project(side, (*[plan.Item(column, column) for column in outputs(side)], plan.Item(marker, plan.TRUE)))
+
+
+def _is_grouped(relation: Relation, statement: Node | None) -> bool:
+    """Whether GROUP BY names all its columns. The whole row may then be selected, so it must consist of these alone."""
+    keys = [key["ColumnRef"]["fields"][-1] for key in (statement or {}).get("groupClause", ()) if "ColumnRef" in key]
+    return all({"String": {"sval": name}} in keys for name, _ in relation.columns) and bool(keys)
+
+
+def _whole_rows(statement: Node | None) -> Iterator[str]:
+    """The names that stand alone or before .*, other than in SELECT t.*, which means the columns."""
+    waiting: list[tuple[object, bool]] = [(statement, False)]
+    while waiting:
+        node, is_output = waiting.pop()
+        if isinstance(node, list):
+            waiting += [(item, False) for item in node]
+        elif isinstance(node, dict) and "ColumnRef" in node:
+            fields = node["ColumnRef"]["fields"]
+            if len(fields) > 1 and "A_Star" in fields[-1] and not is_output:
+                yield fields[-2]["String"]["sval"]
+            elif len(fields) == 1 and "String" in fields[0]:
+                yield fields[0]["String"]["sval"]
+        elif isinstance(node, dict):
+            waiting += [(value, key == "ResTarget" or (is_output and key == "val")) for key, value in node.items()]

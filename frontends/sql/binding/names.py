@@ -1,0 +1,142 @@
+"""Names of relations: which table, view or virtual table a statement means, and which it has used."""
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain, Schema, Table, View
+from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.query.errors import (
+    FeatureNotSupported,
+    NotInThatState,
+    UndefinedSchema,
+    UndefinedTable,
+    WrongObjectType,
+)
+from phantomdb.core.values import Composite, Enumeration
+from phantomdb.frontends.sql.binding.collections import CollectionFields
+from phantomdb.frontends.sql.syntax import hints
+from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.core.access.rights import Rights
+
+Relation = Table | View | SequenceObject
+
+
+class Names:
+    """Looks names up in one catalog, for one session. `fields`: of its collections. `used`: ids of what a statement
+    depends on."""
+
+    def __init__(self, catalog: Catalog, database: str, search_path: Sequence[str],
+                 fields: CollectionFields | None = None) -> None:
+        self.fields = fields or CollectionFields()
+        self.catalog, self.search_path = catalog, tuple(search_path)
+        entry = catalog.database(database)
+        if entry is None:
+            raise UndefinedSchema(f'database "{database}" does not exist')
+        self.database = entry
+        self.used: set[int] = set()
+        self.rights: Rights | None = None                    # of a role that rules may concern, outside of definitions
+        self.keeps_views = False                             # views become plan.ViewScan
+
+    def schema(self, name: str, position: int | None = None) -> Schema:
+        schema = self.catalog.schema(self.database.id, name)
+        if schema is None:
+            raise UndefinedSchema(f'schema "{name}" does not exist', position=position)
+        return schema
+
+    def creation_schema(self, name: str = "", position: int | None = None) -> Schema:
+        """The schema of a new object: the named one, or the first of the search path that exists. That of temporary
+        objects has other ways (definitions/tables.py)."""
+        if name == TEMPORARY_SCHEMA:
+            raise FeatureNotSupported("temporary types and materialized views are not supported", position=position)
+        if name:
+            return self.schema(name, position)
+        for candidate in self.search_path:
+            schema = self.catalog.schema(self.database.id, candidate)
+            if schema is not None and candidate != TEMPORARY_SCHEMA:
+                return schema
+        raise UndefinedSchema("no schema has been selected to create in", position=position)
+
+    def path(self, schema: str = "", position: int | None = None) -> list[int]:
+        """Ids of the schemas to look in."""
+        if schema:
+            return [self.schema(schema, position).id]
+        schemas = (self.catalog.schema(self.database.id, name) for name in self.search_path)
+        return [item.id for item in schemas if item is not None]
+
+    def find(self, name: str, schema: str = "", position: int | None = None) -> Relation | None:
+        relation = self.catalog.find(self.path(schema, position), name)
+        if relation is not None:
+            self.used.add(relation.id)
+        return relation
+
+    def relation(self, name: str, schema: str = "", position: int | None = None) -> Table | View:
+        """UndefinedTable, WrongObjectType."""
+        relation = self.find(name, schema, position)
+        if relation is None:
+            shown = f"{schema}.{name}" if schema else name
+            raise UndefinedTable(f'relation "{shown}" does not exist{self._hint(name)}', position=position, table=name)
+        if isinstance(relation, SequenceObject):
+            raise WrongObjectType(f'"{name}" is a sequence', position=position)
+        return relation
+
+    def table(self, name: str, schema: str = "", position: int | None = None) -> Table:
+        """UndefinedTable, WrongObjectType."""
+        relation = self.relation(name, schema, position)
+        if not isinstance(relation, Table):
+            raise WrongObjectType(f'"{name}" is not a table', position=position, table=name)
+        return relation
+
+    def has_schema(self, path: Sequence[str]) -> bool:
+        """Whether the schema exists that a name of several parts begins with."""
+        return len(path) < 2 or self.catalog.schema(self.database.id, ".".join(path[:-1])) is not None
+
+    def enumeration(self, path: list[str], position: int | None = None) -> Enumeration | None:
+        """The type that `path` names: name, or schema.name. UndefinedSchema."""
+        enumeration = self.catalog.find_enumeration(self.path(".".join(path[:-1]), position), path[-1])
+        if enumeration is not None:
+            self.used.add(enumeration.id)
+        return enumeration
+
+    def composite(self, path: list[str], position: int | None = None) -> Composite | None:
+        """As enumeration(). The name of a table or view is that of the type of its rows."""
+        composite = self.catalog.find_composite(self.path(".".join(path[:-1]), position), path[-1])
+        if composite is not None:
+            self.used.add(composite.id)
+        return composite
+
+    def domain(self, path: list[str], position: int | None = None) -> Domain | None:
+        """As enumeration()."""
+        domain = self.catalog.find_domain(self.path(".".join(path[:-1]), position), path[-1])
+        if domain is not None:
+            self.used.add(domain.id)
+        return domain
+
+    def _hint(self, name: str) -> str:
+        if name in hints.TABLES:
+            return f"; PostgreSQL's SQL has {hints.TABLES[name]}"
+        return hints.meant(name, (item.name for schema in self.path() for item in self.catalog.relations(schema)))
+
+    def virtual(self, name: str, schema: str) -> Any:
+        """A table of information_schema or pg_catalog; pg_catalog is searched without being named."""
+        from phantomdb.core.catalog.system import find
+        return find(schema or "pg_catalog", name)
+
+
+def require_populated(catalog: Catalog, relations: Iterable[int]) -> None:
+    """NotInThatState: a relation is a materialized view WITH NO DATA, or a view over one."""
+    for table in (catalog.table(number) for relation in relations for number in catalog.tables_below(relation)):
+        if not table.is_populated:
+            raise NotInThatState(f'materialized view "{table.name}" has not been populated; use REFRESH MATERIALIZED '
+                                 "VIEW", table=table.name)
+
+
+def table_of(names: Names, relation: Node) -> Table:
+    """The table that a RangeVar names; for a partition, the one that holds its rows. UndefinedTable,
+    WrongObjectType."""
+    name = relation["relname"], relation.get("schemaname", ""), relation.get("location")
+    item = names.relation(*name)
+    return names.catalog.table(item.partition.root) if isinstance(item, View) and item.partition else names.table(*name)

@@ -1,0 +1,38 @@
+"""AS OF SYSTEM TIME: what names meant at the moments that a statement asks for. Tables may have had other definitions
+then, or may be gone now."""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.query import context
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.rows.evaluate import compile_expression
+from phantomdb.core.tables.rows import utc_now
+from phantomdb.core.values import Type
+from phantomdb.frontends.sql.binding.from_clause import bind_moment
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.binding.queries import QueryBinder
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.session import Session
+    from phantomdb.frontends.sql.syntax.parse import Statement
+
+
+def catalogs(session: Session, statement: Statement, types: Sequence[Type], values: Sequence[Any]
+             ) -> dict[int, Catalog]:
+    """The catalogs by the locations of AS OF. `types` and `values`: of the statement's parameters. SnapshotTooOld."""
+    from phantomdb.core.query.past import past_timestamp
+    now = utc_now() if session.all_rows is None else session.all_rows.now
+    queries = QueryBinder(Builder(types), Names(session.catalog, session.name, session.search_path), statement.as_of)
+    by_location: dict[int, Catalog] = {}
+    with context.use(context.StatementContext(timezone=session.scope[1])):
+        for location in statement.as_of:
+            moment = bind_moment(queries, location)
+            assert moment is not None
+            value = compile_expression(moment, {}, EvaluationContext(values))(())
+            timestamp = past_timestamp(value, now, session.engine.store)
+            by_location[location] = session.engine.tables.catalogs.as_of(timestamp)
+    return by_location

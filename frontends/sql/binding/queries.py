@@ -1,0 +1,339 @@
+"""SELECT, VALUES, set operations and WITH to plans.
+
+    FROM  ->  WHERE  ->  GROUP BY  ->  HAVING  ->  windows  ->  SELECT list  ->  DISTINCT  ->  ORDER BY  ->  LIMIT
+    join      Filter     Aggregate     Filter      Window       Project          Distinct     Sort          Limit
+
+The clauses are bound in this order, but all expressions of one level first keep their aggregates in place; when all
+are known, `Grouping` puts columns of the Aggregate where the aggregates and the grouped expressions stand.
+"""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import is_untyped, type_of_all
+from phantomdb.core.query.errors import (
+    DatatypeMismatch,
+    DuplicateAlias,
+    FeatureNotSupported,
+    InvalidColumnReference,
+    QueryError,
+    SyntaxFailure,
+)
+from phantomdb.core.query.planning.rewrite import outputs
+from phantomdb.core.values import BIGINT, NUMERIC, Kind, Type
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.from_clause import FromBinder
+from phantomdb.frontends.sql.binding.grouping import Grouping
+from phantomdb.frontends.sql.binding.locks import bind_locks
+from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
+from phantomdb.frontends.sql.binding.select_list import referenced_item, select_item
+from phantomdb.frontends.sql.binding.set_returning import in_step
+from phantomdb.frontends.sql.binding.steps import is_step, step_table
+from phantomdb.frontends.sql.binding.windows import extract_windows
+from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of, part
+
+_SET_KINDS = {"SETOP_UNION": plan.SetKind.UNION, "SETOP_INTERSECT": plan.SetKind.INTERSECT,
+              "SETOP_EXCEPT": plan.SetKind.EXCEPT}
+_MODIFIERS = ("sortClause", "limitCount", "limitOffset", "withClause", "lockingClause")
+_MATERIALIZED = {"CTEMaterializeAlways": True, "CTEMaterializeNever": False}
+
+
+class QueryBinder(BaseQueryBinder):
+    """Binds the queries of one statement."""
+
+    def bind(self, node: Node, outer: Scope | None = None, *, may_lock: bool = False) -> plan.Query:
+        kind, body = part(node)
+        if kind != "SelectStmt":
+            raise FeatureNotSupported("INSERT, UPDATE, DELETE and MERGE as a query", position=location_of(node))
+        return self._query(body, outer, may_lock=may_lock)
+
+    def change(self, node: Node) -> plan.Change:
+        from phantomdb.frontends.sql.binding.changes import ChangeBinder
+        return ChangeBinder(self).bind(node)
+
+    def _query(self, body: Node, outer: Scope | None, *, may_lock: bool = False) -> plan.Query:
+        tables, depth = self.common_tables(body.get("withClause"), outer)
+        try:
+            if body["op"] != "SETOP_NONE":
+                query = self._modified(self._set_operation(body, outer), body, outer)
+            elif "valuesLists" in body:
+                query = self._modified(self._values(body, outer), body, outer)
+            else:
+                query = self._select(body, outer)
+        finally:
+            del self.common[depth:]
+        if query.locks is not None and not may_lock:
+            raise FeatureNotSupported("FOR UPDATE and FOR SHARE here", position=location_of(body))
+        if tables:
+            query = replace(query, plan=plan.With(tuple(tables), query.plan))
+        return query
+
+    # ---------------------------------------------------------------- WITH
+
+    def common_tables(self, clause: Node | None, outer: Scope | None) -> tuple[list[plan.CommonTable], int]:
+        depth = len(self.common)
+        tables: list[plan.CommonTable] = []
+        for item in clause["ctes"] if clause is not None else ():
+            body = item["CommonTableExpr"]
+            name, position = body["ctename"], body.get("location")
+            if "search_clause" in body or "cycle_clause" in body:
+                if clause is None or not clause.get("recursive") or not _is_recursive(body["ctequery"], name):
+                    raise SyntaxFailure("WITH query is not recursive", position=position)
+                from phantomdb.frontends.sql.binding.search_cycle import with_search_columns
+                body = with_search_columns(body)
+            if any(name in known for known in self.common[depth:]):
+                raise DuplicateAlias(f'WITH query name "{name}" specified more than once', position=position)
+            names = names_of(body.get("aliascolnames", []))
+            number, query = self.new_table(), body["ctequery"]
+            if clause is not None and clause.get("recursive") and _is_recursive(query, name):
+                table, shown = self._recursive_table(number, name, names, query["SelectStmt"], outer, body)
+            else:
+                if is_step(query):
+                    number, own, types = step_table(self, query)
+                    self.common.append({name: (number, self._named_columns(names, own, position), types)})
+                    continue
+                bound = self.bind(query, outer)
+                table = plan.CommonTable(number, bound.plan, bound.columns,
+                                         is_materialized=_MATERIALIZED.get(body["ctematerialized"]))
+                shown = self._named_columns(names, bound.names, position)
+            self.common.append({name: (number, shown, tuple(column.type for column in table.outputs))})
+            tables.append(table)
+        return tables, depth
+
+    @staticmethod
+    def _named_columns(names: list[str], own: Sequence[str], position: int | None) -> tuple[str, ...]:
+        if len(names) > len(own):
+            raise InvalidColumnReference(f"{len(names)} column names for {len(own)} columns", position=position)
+        return tuple(names) + tuple(own[len(names):])
+
+    def _recursive_table(self, number: int, name: str, names: list[str], body: Node, outer: Scope | None, item: Node
+                         ) -> tuple[plan.CommonTable, tuple[str, ...]]:
+        position = item.get("location")
+        if any(name in body for name in _MODIFIERS):
+            raise FeatureNotSupported("ORDER BY, LIMIT and OFFSET in a recursive query", position=position)
+        first = self.settled(self._query(body["larg"], outer))
+        if any(_has_digits(column.type) for column in first.columns):        # later rows may have more
+            items = [plan.Item(self.builder.column(NUMERIC, column.name), plan.Cast(NUMERIC, column))
+                     if _has_digits(column.type) else plan.Item(column, column) for column in first.columns]
+            first = replace(first, plan=plan.Project(first.plan, tuple(items)),
+                            columns=tuple(item.column for item in items))
+        shown = self._named_columns(names, first.names, position)
+        self.common.append({name: (number, shown, tuple(column.type for column in first.columns))})
+        try:
+            step = self.settled(self._query(body["rarg"], outer))
+        finally:
+            self.common.pop()
+        if len(step.columns) != len(first.columns):
+            raise SyntaxFailure("each UNION query must have the same number of columns", position=position)
+        for index, (a, b) in enumerate(zip(first.columns, step.columns, strict=True), 1):
+            unified = self.builder.unify([a, b], "UNION")[0].type
+            if unified != a.type and unified.kind is not a.type.kind:
+                raise DatatypeMismatch(f'recursive query "{name}" column {index} has type {a.type} in non-recursive '
+                                       f"term but type {unified} overall", position=position)
+        step_plan, step_columns = self.converted(step, [column.type for column in first.columns])
+        return plan.CommonTable(number, first.plan, first.columns, step_plan, step_columns, bool(body.get("all")),
+                                _MATERIALIZED.get(item["ctematerialized"])), shown
+
+    # ---------------------------------------------------------------- set operations, VALUES
+
+    def _set_operation(self, body: Node, outer: Scope | None) -> plan.Query:
+        kind = _SET_KINDS[body["op"]]
+        # a UNION of a thousand parts leans to the left: no recursion on that side
+        arms = [body]
+        while arms[-1]["larg"]["op"] == body["op"] and not any(name in arms[-1]["larg"] for name in _MODIFIERS):
+            arms.append(arms[-1]["larg"])
+        queries = [self._query(arms[-1]["larg"], outer), *(self._query(arm["rarg"], outer) for arm in reversed(arms))]
+        is_free = kind is not plan.SetKind.EXCEPT and len({bool(arm.get("all")) for arm in arms}) == 1
+        if is_free:                                          # their order has no effect: pairs make a flat tree
+            while len(queries) > 1:
+                pairs = zip(queries[::2], queries[1::2], strict=False)
+                queries = [self._combined(kind, body, a, b) for a, b in pairs] + queries[len(queries) & ~1:]
+            return queries[0]
+        left = queries[0]
+        for arm, right in zip(reversed(arms), queries[1:], strict=True):
+            left = self._combined(kind, arm, left, right)
+        return left
+
+    def _combined(self, kind: plan.SetKind, body: Node, left: plan.Query, right: plan.Query) -> plan.Query:
+        word = kind.value.upper()
+        if len(left.columns) != len(right.columns):
+            raise SyntaxFailure(f"each {word} query must have the same number of columns",
+                                position=location_of(body["rarg"]))
+        try:
+            types = [type_of_all(self.builder.unify([self.untyped.get(a.id, a), self.untyped.get(b.id, b)], word))
+                     for a, b in zip(left.columns, right.columns, strict=True)]
+        except QueryError as error:                          # only then, as finding the location walks the node
+            error.position = error.position or location_of(body["rarg"])
+            raise
+        left_plan, left_columns = self.converted(left, types)
+        right_plan, right_columns = self.converted(right, types)
+        columns = tuple(self.builder.column(type_, name) for type_, name in zip(types, left.names, strict=True))
+        operation = plan.SetOperation(kind, bool(body.get("all")), left_plan, right_plan, columns, left_columns,
+                                      right_columns)
+        return plan.Query(operation, left.names, columns)
+
+    def _values(self, body: Node, outer: Scope | None) -> plan.Query:
+        binder = ExpressionBinder(self, Scope(outer=outer), c.VALUES)
+        rows = [binder.bind_all(binder.rows.spread(row["List"]["items"])) for row in body["valuesLists"]]
+        return self.values(rows, location_of(body["valuesLists"][0]))
+
+    def values(self, rows: Sequence[Sequence[plan.Expression]], position: int | None = None) -> plan.Query:
+        """Rows of bound expressions, each column unified."""
+        if len({len(row) for row in rows}) != 1:
+            raise SyntaxFailure("VALUES lists must all be the same length", position=position)
+        unified = [self.builder.unify(column, "VALUES", position) for column in zip(*rows, strict=True)]
+        columns = tuple([self.builder.column(type_of_all(items), f"column{number}")
+                         for number, items in enumerate(unified, 1)])
+        if len(rows) == 1:
+            self.untyped.update({column.id: item for column, item in zip(columns, rows[0], strict=True)
+                                 if is_untyped(item) and isinstance(item, (plan.Literal, plan.Parameter))})
+        node = plan.Values(columns, tuple(zip(*unified, strict=True)))
+        return plan.Query(node, tuple(column.name for column in columns), columns)
+
+    # ---------------------------------------------------------------- SELECT
+
+    def _select(self, body: Node, outer: Scope | None) -> plan.Query:
+        if "intoClause" in body:
+            raise FeatureNotSupported("SELECT INTO here")
+        source = FromBinder(self, outer, body).bind(body.get("fromClause", ()))
+        windows = {window["WindowDef"]["name"]: window["WindowDef"] for window in body.get("windowClause", ())}
+        where = None
+        if "whereClause" in body:
+            where = ExpressionBinder(self, source.scope, c.WHERE).condition(body["whereClause"])
+        locks = bind_locks(self.builder, body.get("lockingClause", []), source)
+        tree = plan.Filter(source.plan, where) if where is not None else source.plan
+        binder = ExpressionBinder(self, source.scope, c.SELECT, windows)
+        self.set_calls.append([])
+        items = [item for target in body.get("targetList", ()) for item in select_item(target, binder)]
+        having = None
+        if "havingClause" in body:
+            having = ExpressionBinder(self, source.scope, c.HAVING, windows).condition(body["havingClause"])
+        order = self._order(body.get("sortClause", ()), binder, items)
+        distinct = body.get("distinctClause")
+        distinct_on = [self.builder.settle(value) if (value := referenced_item(node, items, "DISTINCT ON")) is not None
+                       else binder.settled(node) for node in distinct or () if node]
+        grouping = Grouping(self, source, body.get("groupClause", []), bool(body.get("groupDistinct")), items, having)
+        values = [value for _, value in items]
+        ungrouped = tree
+        tree = grouping.bound(tree, self.set_calls[-1])
+        functions = self.set_calls.pop()
+        tree, (values, order, distinct_on, function_arguments) = grouping.apply(
+            tree, (values, order, distinct_on, tuple(function.arguments for function in functions)))
+        tree, (values, order, distinct_on, function_arguments) = extract_windows(
+            self.builder, tree, (values, order, distinct_on, function_arguments))
+        called = [plan.TableFunction(function.name, arguments, function.columns)
+                  for function, arguments in zip(functions, function_arguments, strict=True)]
+        if called:
+            tree = plan.Join(plan.JoinKind.CROSS, tree, in_step(called), is_lateral=True)
+        if locks is not None and (tree is not ungrouped or distinct is not None):
+            raise FeatureNotSupported("FOR UPDATE beside DISTINCT, GROUP BY, HAVING, aggregates, windows or "
+                                      "set-returning functions", position=location_of(body))
+        names = tuple(name for name, _ in items)
+        tree, columns = self._finish(tree, names, values, order, distinct is not None, distinct_on,
+                                     [lock.key for lock in locks.rows] if locks is not None else [])
+        return self._limited(plan.Query(tree, names, columns, locks), body)
+
+    def _order(self, nodes: Sequence[Node], binder: ExpressionBinder, items: NamedColumns) -> list[plan.SortKey]:
+        keys = []
+        for node in nodes:
+            value = referenced_item(node["SortBy"]["node"], items, "ORDER BY")
+            keys.append(binder.sort_key(node, None if value is None else self.builder.settle(value)))
+        return keys
+
+    def _finish(self, tree: plan.Node, names: Sequence[str], values: Sequence[plan.Expression],
+                order: Sequence[plan.SortKey], is_distinct: bool, distinct_on: Sequence[plan.Expression],
+                kept: Sequence[plan.Column]) -> tuple[plan.Node, tuple[plan.Column, ...]]:
+        """Project, Distinct and Sort. `kept`: columns of the input that stay in the output."""
+        items: list[plan.Item] = []
+        columns: list[plan.Column] = []
+        by_expression: dict[plan.Expression, plan.Column] = {}
+        for name, value in zip(names, values, strict=True):
+            column = self.builder.column(self.builder.settle(value).type, name)
+            if is_untyped(value) and isinstance(value, (plan.Literal, plan.Parameter)):
+                self.untyped[column.id] = value
+            items.append(plan.Item(column, self.builder.settle(value)))
+            columns.append(column)
+            by_expression.setdefault(self.builder.settle(value), column)
+        hidden = [plan.Item(column, column) for column in kept]
+
+        def column_of(expression: plan.Expression, clause: str) -> plan.Expression:
+            if isinstance(expression, plan.Literal):
+                return expression
+            if expression not in by_expression:
+                if is_distinct and not distinct_on:
+                    raise InvalidColumnReference(f"for SELECT DISTINCT, {clause} expressions must appear in select "
+                                                 "list")
+                by_expression[expression] = self.builder.column(expression.type)
+                hidden.append(plan.Item(by_expression[expression], expression))
+            return by_expression[expression]
+
+        keys = [plan.SortKey(column_of(key.expression, "ORDER BY"), key.is_descending, key.nulls_first)
+                for key in order]
+        on = [column_of(expression, "DISTINCT ON") for expression in distinct_on]
+        tree = plan.Project(tree, tuple(items + hidden))
+        if on:
+            leading = [key.expression for key in keys[:len(set(on))]]
+            if keys and set(leading) - set(on):
+                raise InvalidColumnReference("SELECT DISTINCT ON expressions must match initial ORDER BY expressions")
+            tree = plan.Distinct(tree, tuple(outputs(tree)), tuple(on), self.builder.ordered(keys))
+        elif is_distinct:
+            tree = plan.Distinct(tree, tuple(columns))
+        if keys:
+            tree = plan.Sort(tree, self.builder.ordered(keys))
+        return tree, tuple(columns)
+
+    # ---------------------------------------------------------------- ORDER BY and LIMIT around a query
+
+    def _modified(self, query: plan.Query, body: Node, outer: Scope | None) -> plan.Query:
+        """ORDER BY, LIMIT and OFFSET of a set operation or of VALUES."""
+        if "lockingClause" in body:
+            raise FeatureNotSupported("FOR UPDATE and FOR SHARE of a set operation or VALUES")
+        if "sortClause" in body:
+            relation = Relation("", list(zip(query.names, query.columns, strict=True)))
+            binder = ExpressionBinder(self, Scope([relation], outer), c.ORDER_BY)
+            keys = self._order(body["sortClause"], binder, list(relation.columns))
+            query = replace(query, plan=plan.Sort(query.plan, self.builder.ordered(keys)))
+        return self._limited(query, body)
+
+    def _limited(self, query: plan.Query, body: Node) -> plan.Query:
+        count, skipped = (self._row_count(body.get(name)) for name in ("limitCount", "limitOffset"))
+        if count is None and skipped is None:
+            return query
+        with_ties = body["limitOption"] == "LIMIT_OPTION_WITH_TIES"
+        if with_ties and not isinstance(query.plan, plan.Sort):
+            raise SyntaxFailure("WITH TIES cannot be specified without ORDER BY clause",
+                                position=location_of(body["limitCount"]))
+        return replace(query, plan=plan.Limit(query.plan, count, skipped, with_ties))
+
+    def _row_count(self, node: Node | None) -> plan.Expression | None:
+        """None: LIMIT ALL, or nothing is said."""
+        if node is None or "isnull" in node.get("A_Const", ()):
+            return None
+        return self.builder.cast(ExpressionBinder(self, Scope(), c.LIMIT).bind(node), BIGINT, is_explicit=False,
+                                 position=location_of(node))
+
+
+def _has_digits(type_: Type) -> bool:
+    """A numeric with a declared precision, or a literal's."""
+    return type_.kind is Kind.DECIMAL and type_.precision is not None
+
+
+def _is_recursive(query: Node, name: str) -> bool:
+    """Whether a UNION reads its own rows."""
+    body = query.get("SelectStmt", {})
+    return body.get("op") == "SETOP_UNION" and _mentions(body["rarg"], name)
+
+
+def _mentions(node: Any, name: str) -> bool:
+    if isinstance(node, list):
+        return any(_mentions(item, name) for item in node)
+    if not isinstance(node, dict):
+        return False
+    if node.get("relname") == name and "schemaname" not in node:
+        return True
+    return any(_mentions(value, name) for value in node.values() if isinstance(value, dict | list))

@@ -1,0 +1,299 @@
+"""Rows as values: (a, b), ROW(a, b), a whole row by the name of its relation, and subqueries of several columns.
+
+Two rows that are written out are compared part by part. Any other row is one value of a composite type
+(core/query/values/records.py), whose NULL fields are equal to each other.
+"""
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import CannotCoerce, DatatypeMismatch, SyntaxFailure, UndefinedTable, WrongObjectType
+from phantomdb.core.values import BOOL, TEXT, Type, composed, record
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.scope import Relation
+from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, text_of
+
+MANY_ROWS = 50                           # of a list: fewer are compared one by one
+_UNEQUAL = "unequal number of entries in row expressions"
+
+
+class RowBinder:
+    """Binds the rows of one BaseExpressionBinder."""
+
+    def __init__(self, binder: BaseExpressionBinder) -> None:
+        self.binder, self.builder = binder, binder.builder
+
+    def subquery_comparison(self, operator: str, quantifier: str, left: Node, query: Node) -> plan.Expression:
+        """`query`: the subselect of a SubLink."""
+        row = self.values(left)
+        values = row if row is not None else [self.binder.bind(left)]
+        bound = self.binder.queries.subquery(query, self.binder)
+        if len(bound.columns) != len(values):
+            raise SyntaxFailure(f"subquery has too {'many' if len(bound.columns) > len(values) else 'few'} columns",
+                                position=location_of(query))
+        node, outputs, lefts = bound.plan, [], []
+        items = []
+        for value, column in zip(values, bound.columns, strict=True):
+            compared = self.builder.compare(operator, value, self.binder.queries.untyped.get(column.id, column),
+                                            location_of(left))
+            first, second = compared.arguments
+            lefts.append(first)
+            if second is not column:
+                output = self.builder.column(second.type, column.name)
+                items.append(plan.Item(output, second))
+                outputs.append(output)
+            else:
+                items.append(plan.Item(column, column))
+                outputs.append(column)
+        if any(item.column is not item.expression for item in items):
+            # the columns that stay keep their numbers
+            node = plan.Project(node, tuple(items))
+        kind = plan.SubqueryKind.ANY if quantifier == "any" else plan.SubqueryKind.ALL
+        return plan.Subquery(BOOL, kind, node, tuple(outputs), operator, tuple(lefts))
+
+    def among(self, row: Node, items: Sequence[Node]) -> plan.Expression:
+        """Whether a row is one of a list: (a, b) IN ((1, 2), (3, 4))."""
+        left, parts = self.values(row) or [], [parts_of(item) for item in items]
+        if len(items) == 1 or any(part is None or len(part) != len(left) or not all(map(_is_constant, part))
+                                  for part in parts):
+            tests = [self.comparison("=", row, item) for item in items]
+            return tests[0] if len(tests) == 1 else plan.Call(BOOL, "or", tuple(tests))
+        rows = [self.binder.bind_all(part) for part in parts if part is not None]
+        unified = [self.builder.unify([value, *others], "IN", location_of(row))
+                   for value, others in zip(left, zip(*rows, strict=True), strict=True)]
+        lefts = tuple(values[0] for values in unified)
+        candidates = zip(*(values[1:] for values in unified), strict=True)
+        test: plan.Expression
+        if len(items) < MANY_ROWS:
+            test = plan.Call(BOOL, "or", tuple(plan.Call(BOOL, "and", tuple(
+                self.builder.compare("=", *pair, location_of(row)) for pair in zip(lefts, values, strict=True)))
+                for values in candidates))
+        else:                                                # looked up as the rows of VALUES are
+            columns = tuple(self.builder.column(value.type, f"column{number}") for number, value in enumerate(lefts, 1))
+            test = plan.Subquery(BOOL, plan.SubqueryKind.ANY, plan.Values(columns, tuple(candidates)), columns, "=",
+                                 lefts)
+        if not isinstance(lefts[0], plan.Column):
+            return test
+        # Redundant, but a key or an index can serve it.
+        return plan.Call(BOOL, "and", (plan.Call(BOOL, "in", tuple(unified[0])), test))
+
+    def whole(self, node: Node) -> Relation | None:
+        """The relation of FROM that is named in place of a value."""
+        fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else []
+        if len(fields) == 2 and "A_Star" in fields[1]:       # t.*
+            fields = fields[:1]
+        if len(fields) != 1 or "String" not in fields[0]:
+            return None
+        relation = self.binder.scope.whole_row(text_of(fields[0]))
+        if relation is not None and relation.document is not None:
+            self.binder.queries.names.fields.are_decisive = True
+        return relation
+
+    def values(self, node: Node) -> list[plan.Expression] | None:
+        """The parts of a row: (a, b), ROW(a, b), or all columns of a relation by its name."""
+        if (parts := parts_of(node)) is not None:
+            return self._parts(parts)
+        relation = self.whole(node)
+        return None if relation is None else [column for _, column in relation.columns]
+
+    def _parts(self, nodes: Sequence[Node]) -> list[plan.Expression]:
+        """The parts of ROW(a, t.*)."""
+        values: list[plan.Expression] = []
+        for node in nodes:
+            value = self.binder.bind(node)
+            values += self.builder.parts(value).fields if _has_star(node) else [value]
+        return values
+
+    def starred(self, node: Node) -> plan.Expression | None:
+        """The row of (expression).* or of a routine's variable.*; None: it is something else."""
+        if not _has_star(node):
+            return None
+        if "A_Indirection" in node:
+            return self.binder.bind(node)
+        variables, names = self.binder.queries.variables, names_of(node["ColumnRef"]["fields"][:-1])
+        row = variables.resolve(self.binder.scope, names) if variables is not None and names else None
+        if row is not None and row.type.composite is None:
+            raise WrongObjectType(f'"{".".join(names)}" is not a row', position=location_of(node))
+        return row
+
+    def spread(self, nodes: list[Node]) -> list[Node]:
+        """VALUES (NEW.*): a node for each field in the place of such a row."""
+        spread: list[Node] = []
+        for node in nodes:
+            if not _has_star(node) or (composite := self.binder.bind(node).type.composite) is None:
+                spread.append(node)
+            else:
+                spread += [{"A_Indirection": {"arg": node, "indirection": [{"String": {"sval": name}}]}}
+                           for name in composite.names]
+        return spread
+
+    def of_star(self, names: list[str], position: int | None) -> plan.Expression:
+        """t.* where a single value is expected."""
+        relation = self.binder.scope.relation(names[-2], "".join(names[-3:-2]), position) if len(names) > 1 else None
+        if relation is None:
+            raise UndefinedTable(f'missing FROM-clause entry for table "{names[-2]}"', position=position) \
+                if len(names) > 1 else SyntaxFailure("* is not allowed here", position=position)
+        return self.of_relation(relation)
+
+    def of_relation(self, relation: Relation) -> plan.Expression:
+        """A whole row. The side of an outer join that has no row gives NULL."""
+        names = self.binder.queries.names
+        names.fields.are_decisive |= relation.document is not None
+        values = [column for _, column in relation.columns]
+        type_ = record([name for name, _ in relation.columns], [value.type for value in values])
+        own = None if relation.table is None else names.catalog.composite(relation.table)
+        if own is not None and type_ == record(own.names, own.types):
+            type_ = composed(own)
+        return self.builder.row(type_, values, self._is_missing(relation))
+
+    def _is_missing(self, relation: Relation) -> plan.Expression:
+        return self.test(relation.presence, False) if relation.presence else plan.FALSE
+
+    def constructed(self, nodes: Sequence[Node]) -> plan.Expression:
+        """ROW(a, b), whose fields are f1, f2, ..."""
+        values = self._parts(nodes)
+        return self.builder.row(record([f"f{number}" for number in range(1, len(values) + 1)],
+                                       [self.builder.settle(value).type for value in values]), values)
+
+    def as_type(self, row: plan.Expression, type_: Type, position: int | None) -> plan.Expression:
+        """ROW(a, b)::type. CannotCoerce."""
+        assert type_.composite is not None
+        fields, types = self.builder.parts(row).fields, type_.composite.types
+        if len(fields) != len(types):
+            raise CannotCoerce(f"cannot cast type record to {type_}", position=position,
+                               detail=f"Input has too {'many' if len(fields) > len(types) else 'few'} columns.")
+        return self.builder.row(type_, [self.builder.cast(field, target, position=position)
+                                        for field, target in zip(fields, types, strict=True)])
+
+    def of_subquery(self, query: Node, count: int) -> list[plan.Expression]:
+        """(SELECT a, b, ...) as one scalar subquery for each column; it is bound anew for each, so that each has
+        numbers of its own."""
+        scalars: list[plan.Expression] = []
+        for index in range(count):
+            bound = self.binder.queries.settled(self.binder.queries.subquery(query, self.binder))
+            if len(bound.columns) != count:
+                raise SyntaxFailure(f"subquery has too {'many' if len(bound.columns) > count else 'few'} columns",
+                                    position=location_of(query))
+            column = bound.columns[index]
+            scalars.append(plan.Subquery(column.type, plan.SubqueryKind.SCALAR, bound.plan, (column,)))
+        return scalars
+
+    def comparison(self, operator: str, left: Node, right: Node) -> plan.Expression:
+        """(a, b) < (c, d): by the first parts that differ."""
+        lefts, rights = self.values(left), self.values(right)
+        if lefts is not None and rights is None and (query := subquery_of(right)) is not None:
+            rights = self.of_subquery(query, len(lefts))
+        if lefts is None or rights is None or len(lefts) != len(rights):
+            raise SyntaxFailure(_UNEQUAL)
+        return self._compared(operator, list(zip(lefts, rights, strict=True)))
+
+    def _compared(self, operator: str, pairs: list[tuple[plan.Expression, plan.Expression]]) -> plan.Expression:
+        builder = self.builder
+        if operator in ("=", "<>"):
+            equal = builder.both(*[builder.compare("=", a, b) for a, b in pairs])
+            assert equal is not None
+            return equal if operator == "=" else builder.negate(equal)
+        strict = operator[0]
+        result: plan.Expression = builder.compare(operator, *pairs[-1])
+        for a, b in reversed(pairs[:-1]):
+            tail = plan.Call(BOOL, "and", (builder.compare("=", a, b), result))
+            result = plan.Call(BOOL, "or", (builder.compare(strict, a, b), tail))
+        return result
+
+    def compared_whole(self, operator: str, left: plan.Expression, right: plan.Expression, position: int | None
+                       ) -> plan.Expression:
+        """Compares values of composite types. A NULL field equals another one, and comes after all values."""
+        builder = self.builder
+        if left.type.composite is None or right.type.composite is None:
+            left, right = builder.compare(operator, left, right, position).arguments
+        if left.type.composite is None:                      # beside a field of a collection
+            return builder.compare(operator, left, right, position)
+        one, other = builder.parts(left), builder.parts(right)
+        if len(one.fields) != len(other.fields):
+            raise DatatypeMismatch("cannot compare record types with different numbers of columns", position=position)
+        result: plan.Expression = plan.TRUE if "=" in operator else plan.FALSE
+        pairs = list(zip(one.fields, other.fields, strict=True))
+        if operator in ("=", "<>"):
+            differ = self._any_differs(pairs)
+            result = differ if operator == "<>" else builder.negate(differ)
+        elif pairs:
+            result = builder.case([(self._any_differs([(a, b)]), builder.call("coalesce", [
+                builder.compare(operator[0], a, b), self.test([b if operator[0] == "<" else a], False)]))
+                for a, b in pairs], result)
+        missing = plan.Call(BOOL, "or", (one.is_null, other.is_null))
+        return plan.Case(BOOL, ((missing, plan.Literal(BOOL, None)),), result)
+
+    def _any_differs(self, pairs: Sequence[tuple[plan.Expression, plan.Expression]]) -> plan.Expression:
+        tests = [self.differ(a, b) if a.type.composite and b.type.composite else
+                 self.builder.call("is distinct from", [a, b]) for a, b in pairs]
+        return plan.Call(BOOL, "or", tuple(tests)) if tests else plan.FALSE
+
+    def test(self, values: Sequence[plan.Expression], is_negated: bool) -> plan.Expression:
+        """IS NULL: all are; IS NOT NULL: none is."""
+        name = "is not null" if is_negated else "is null"
+        tests = tuple(plan.Call(BOOL, name, (self.builder.settle(value),)) for value in values)
+        return plan.Call(BOOL, "and", tests) if tests else plan.TRUE
+
+    def differ(self, left: plan.Expression, right: plan.Expression) -> plan.Expression:
+        """IS DISTINCT FROM of values of composite types."""
+        one, other = self.builder.parts(left), self.builder.parts(right)
+        if len(one.fields) != len(other.fields):
+            raise SyntaxFailure(_UNEQUAL)
+        nulls = [] if one.is_null == other.is_null else [(one.is_null, other.is_null)]
+        return self._any_differs([*zip(one.fields, other.fields, strict=True), *nulls])
+
+    def as_json(self, node: Node) -> plan.Expression | None:
+        """A row that is named or written out, as an object; None: it is something else."""
+        row = self.binder.bind(node) if kind_of(node) in ("RowExpr", "ColumnRef") else None
+        if row is None or row.type.composite is None:
+            return None
+        fields, is_null = self.builder.parts(row)
+        document = self._object(list(zip(row.type.composite.names, fields, strict=True)))
+        return document if is_null == plan.FALSE else self.builder.case(
+            [(is_null, plan.Literal(document.type, None))], document)
+
+    def _object(self, named: Sequence[tuple[str, plan.Expression]]) -> plan.Expression:
+        arguments: list[plan.Expression] = []
+        for name, value in named:
+            arguments += [plan.Literal(TEXT, name), self.builder.settle(value)]
+        return self.builder.call("jsonb_build_object", arguments)
+
+    def aggregated(self, name: str, node: Node, is_distinct: bool) -> plan.Expression:
+        """The argument of an aggregate. json_agg(t) takes whole rows; count(t) skips those that an outer join lacks."""
+        if name in ("json_agg", "jsonb_agg"):
+            row = self.as_json(node)
+            return self.binder.bind(node) if row is None else row
+        if name == "count":
+            if (parts := parts_of(node)) is not None:        # a row is never NULL, and equal if its parts are
+                return self.builder.call("jsonb_build_array", [self.builder.settle(value)
+                                                               for value in self._parts(parts)])
+            relation = self.whole(node)
+            if relation is not None and not is_distinct:
+                missing = self._is_missing(relation)
+                return self.builder.case([(missing, self.builder.literal(None))], self.builder.literal(1))
+        return self.binder.bind(node)
+
+
+def parts_of(node: Node) -> list[Node] | None:
+    """The parts of (a, b) or ROW(a, b)."""
+    return node["RowExpr"].get("args", []) if "RowExpr" in node else None
+
+
+def subquery_of(node: Node) -> Node | None:
+    """The query of (SELECT ...) as a value."""
+    if kind_of(node) != "SubLink" or node["SubLink"]["subLinkType"] != "EXPR_SUBLINK":
+        return None
+    query: Node = node["SubLink"]["subselect"]
+    return query
+
+
+def _has_star(node: Node) -> bool:
+    """t.* or (expression).*"""
+    steps = node["ColumnRef"]["fields"] if "ColumnRef" in node else node.get("A_Indirection", {}).get("indirection")
+    return steps is not None and "A_Star" in steps[-1]
+
+
+def _is_constant(node: Node) -> bool:
+    """A constant or a parameter, with or without a cast."""
+    return "A_Const" in node or "ParamRef" in node or ("TypeCast" in node and _is_constant(node["TypeCast"]["arg"]))

@@ -1,0 +1,205 @@
+"""Names in a query: which relations FROM brings, and which column a name means.
+
+    SELECT x.a, b FROM t AS x JOIN u USING (k)
+
+    Scope  relations: x(a, b, k), u(k, c)    columns: k, a, b, c    outer: the scope a subquery stands in
+
+`columns` are what `*` stands for, in order. A name without a qualifier must be that of one of them, or else of one in
+the next outer scope. """
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.dataclass import field as attribute
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import AmbiguousAlias, AmbiguousColumn, UndefinedColumn, UndefinedTable
+from phantomdb.core.query.planning.rewrite import references
+from phantomdb.frontends.sql.syntax.hints import meant
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.binding.clauses import Clause
+
+NamedColumns = list[tuple[str, plan.Expression]]
+
+
+@dataclass(slots=True)
+class Relation:
+    """An item of FROM. `table`: the catalog's table behind it, None for all else."""
+
+    alias: str
+    columns: NamedColumns                                    # USING with FULL JOIN makes a coalesce() of a column
+    schema: str = ""
+    table: int | None = None
+    sources: dict[int, int] = attribute(default_factory=dict)    # number of the plan's column -> stored column
+    is_value: bool = False                                   # of a function: its name means the one column as well
+    document: plan.Column | None = None                      # of a collection: the column that has the fields
+    field: Callable[[tuple[str, ...]], plan.Expression] | None = None            # ... and what a path of them means
+    system: NamedColumns = attribute(default_factory=list)   # ctid and the like: found by their names alone
+    presence: list[plan.Expression] = attribute(default_factory=list)    # all NULL where an outer join lacks the row
+
+
+class Scope:
+    """`columns`: None for those of all relations, one relation after the other."""
+
+    __slots__ = ("_by_name", "_columns", "clause", "outer", "relations")
+
+    def __init__(self, relations: Iterable[Relation] = (), outer: Scope | None = None,
+                 columns: NamedColumns | None = None) -> None:
+        self.relations, self.outer, self._columns = list(relations), outer, columns
+        self.clause: Clause | None = None                    # that contains the subquery being bound
+        self._by_name: dict[str, list[plan.Expression]] | None = None
+
+    @property
+    def columns(self) -> NamedColumns:
+        if self._columns is None:
+            return [column for relation in self.relations for column in relation.columns]
+        return self._columns
+
+    def numbers(self) -> set[int]:
+        """The numbers of all the plan's columns in the relations."""
+        numbers = {relation.document.id for relation in self.relations if relation.document is not None}
+        for relation in self.relations:
+            for _, value in (*relation.columns, *relation.system):
+                if isinstance(value, plan.Column):
+                    numbers.add(value.id)
+                else:
+                    numbers |= references(value)
+            numbers.update(value.id for value in relation.presence if isinstance(value, plan.Column))
+        return numbers
+
+    def relation(self, alias: str, schema: str = "", position: int | None = None) -> Relation | None:
+        """The relation of that name, in this scope or an outer one."""
+        scope: Scope | None = self
+        while scope is not None:
+            named = [relation for relation in scope.relations
+                     if relation.alias == alias and schema in ("", relation.schema)]
+            if len(named) > 1:
+                raise AmbiguousAlias(f'table reference "{alias}" is ambiguous', position=position, table=alias)
+            if named:
+                return named[0]
+            scope = scope.outer
+        return None
+
+    def resolve(self, parts: list[str], position: int | None = None) -> plan.Expression | Relation:
+        """What `name`, `table.name`, `schema.table.name` or, in a collection, a path of fields means."""
+        *before, name = parts
+        try:
+            if len(parts) <= 3:
+                return self.find(name, before[-1] if before else "", before[0] if len(before) == 2 else "", position)
+            raise UndefinedColumn(f"there is no column {'.'.join(parts)}", position=position, column=name)
+        except (UndefinedColumn, UndefinedTable):
+            if (value := self._field(parts)) is None:
+                raise
+            return value
+
+    def _field(self, parts: list[str]) -> plan.Expression | None:
+        """A field of the collection that the first part names, or else of the only one there is."""
+        scope: Scope | None = self
+        while scope is not None:
+            collections = [relation for relation in scope.relations if relation.field is not None]
+            named = [relation for relation in collections if relation.alias == parts[0]] if len(parts) > 1 else []
+            if (named or len(collections) == 1) and (field := (named or collections)[0].field) is not None:
+                return field(tuple(parts[1:] if named else parts))
+            scope = scope.outer
+        return None
+
+    def has(self, parts: Sequence[str]) -> bool:
+        """Whether a name means a column or a whole row here. Fields that a collection is not known to have do not
+        count, unless its name comes first."""
+        if len(parts) > 1:
+            relation = self.relation(parts[-2], parts[0] if len(parts) == 3 else "")
+            return relation is not None and (relation.field is not None or parts[-1] in dict(relation.columns))
+        scope: Scope | None = self
+        while scope is not None and not scope.named(parts[0]):
+            scope = scope.outer
+        return scope is not None or self.relation(parts[0]) is not None
+
+    def whole_row(self, name: str) -> Relation | None:
+        """The relation of that name, unless it is the name of a column."""
+        scope: Scope | None = self
+        while scope is not None:
+            if scope.named(name):
+                return None
+            scope = scope.outer
+        relation = self.relation(name)
+        return None if relation is None or relation.is_value else relation
+
+    def find(self, name: str, qualifier: str = "", schema: str = "", position: int | None = None
+             ) -> plan.Expression | Relation:
+        """The column `name`; or the relation, if a relation has that name (a whole row)."""
+        if qualifier:
+            return self._qualified(name, qualifier, schema, position)
+        scope: Scope | None = self
+        while scope is not None:
+            columns = scope.named(name)
+            if len(columns) > 1:
+                raise AmbiguousColumn(f'column reference "{name}" is ambiguous', position=position, column=name)
+            if columns:
+                return columns[0]
+            scope = scope.outer
+        if (relation := self.relation(name)) is not None:
+            return relation.columns[0][1] if relation.is_value else relation
+        if system := [column for relation in self.relations for known, column in relation.system if known == name]:
+            if len(system) > 1:
+                raise AmbiguousColumn(f'column reference "{name}" is ambiguous', position=position, column=name)
+            return system[0]
+        raise UndefinedColumn(f'column "{name}" does not exist{self._hint(name)}', position=position, column=name)
+
+    def named(self, name: str) -> list[plan.Expression]:
+        """The columns of this scope with a name."""
+        if self._by_name is None:
+            self._by_name = {}
+            for known, column in self.columns:
+                self._by_name.setdefault(known, []).append(column)
+        return self._by_name.get(name, [])
+
+    def _qualified(self, name: str, qualifier: str, schema: str, position: int | None) -> plan.Expression:
+        relation = self.relation(qualifier, schema, position)
+        if relation is None:
+            raise UndefinedTable(f'missing FROM-clause entry for table "{qualifier}"', position=position,
+                                 table=qualifier)
+        columns = [column for known, column in relation.columns if known == name] or [
+            column for known, column in relation.system if known == name]
+        if len(columns) > 1:
+            raise AmbiguousColumn(f'column reference "{name}" is ambiguous', position=position, column=name)
+        if not columns:
+            raise UndefinedColumn(f"column {qualifier}.{name} does not exist"
+                                  f"{meant(name, (known for known, _ in relation.columns))}", position=position,
+                                  column=name)
+        return columns[0]
+
+    def _hint(self, name: str) -> str:
+        return meant(name, (column for relation in self.relations for column, _ in relation.columns))
+
+
+class Variables(ABC):
+    """The parameters and variables of the routine whose statement is bound. `conflict`: what a name means that is also
+    a column: "column", "variable", or an "error". `is_stored`: the routine is in the catalog, so the admin wrote it."""
+
+    conflict = "column"
+    is_stored = True
+
+    @abstractmethod
+    def find(self, names: Sequence[str]) -> Callable[[], plan.Expression] | None:
+        """What binds the variable with these names; None: there is none."""
+
+    @abstractmethod
+    def numbered(self, number: int) -> plan.Expression:
+        """$1, by the number that the parser has given it. UndefinedParameter."""
+
+    def values(self) -> Sequence[object]:
+        """The values of the parameters that stand for variables in the plan."""
+        return ()
+
+    def resolve(self, scope: Scope, names: Sequence[str]) -> plan.Expression | None:
+        """The variable that a name means; None: it is left to the scope. AmbiguousColumn."""
+        bind = self.find(names)
+        if bind is None or self.conflict == "variable" or not scope.has(names):
+            return bind and bind()
+        if self.conflict == "error":
+            raise AmbiguousColumn(f'column reference "{".".join(names)}" is ambiguous', column=names[-1],
+                                  detail="It could refer to either a PL/pgSQL variable or a table column.")
+        return None

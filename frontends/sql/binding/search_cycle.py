@@ -1,0 +1,134 @@
+"""SEARCH and CYCLE after a recursive query of WITH: columns that say on which path the query reached a row.
+
+    r AS (SELECT id FROM t WHERE id = 1 UNION ALL SELECT t.id FROM t JOIN r ON t.parent = r.id)
+        SEARCH DEPTH FIRST BY id SET place          place: the ids on the way to the row, an array
+        CYCLE id SET is_cycle USING path            the query ends at a row that is on its own path
+
+A query that adds the columns wraps each part of the recursive one. With several columns, or BREADTH FIRST, the items of
+a path are JSON arrays, where PostgreSQL has records: both sort in the same order. """
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure
+from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.frontends.sql.binding.output_names import output_name
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
+
+_OLD = "before "                         # prefix of the columns of the previous row on the path
+
+
+def with_search_columns(item: Node) -> Node:
+    """A CommonTableExpr without the clauses, whose query computes their columns. SyntaxFailure, FeatureNotSupported."""
+    body = item["ctequery"]["SelectStmt"]
+    names = _column_names(item, body["larg"])
+    first, following, ends = dict[str, str](), dict[str, str](), ""
+    if "search_clause" in item:
+        clause = item["search_clause"]
+        by, sequence = _named(clause, "search_col_list", names), clause["search_seq_column"]
+        old = quote_ident(_OLD + sequence)
+        if clause.get("search_breadth_first"):
+            first[sequence] = f"jsonb_build_array(0, {', '.join(by)})"
+            following[sequence] = f"jsonb_build_array(({old} ->> 0)::int + 1, {', '.join(by)})"
+        else:
+            first[sequence], following[sequence] = f"ARRAY[{_item(by)}]", f"{old} || {_item(by)}"
+    if "cycle_clause" in item:
+        clause = item["cycle_clause"]
+        by, mark = _named(clause, "cycle_col_list", names), clause["cycle_mark_column"]
+        path = clause["cycle_path_column"]
+        old = quote_ident(_OLD + path)
+        yes, no = _constant(clause["cycle_mark_value"]), _constant(clause["cycle_mark_default"])
+        first |= {mark: no, path: f"ARRAY[{_item(by)}]"}
+        following |= {mark: f"CASE WHEN {_item(by)} = ANY ({old}) THEN {yes} ELSE {no} END",
+                      path: f"{old} || {_item(by)}"}
+        ends = f"{{r}}.{quote_ident(mark)} IS DISTINCT FROM {yes}"
+    if taken := [name for name in first if name in names]:
+        raise SyntaxFailure(f'column name "{taken[0]}" already used in WITH query column list',
+                            position=item.get("location"))
+    shown = ", ".join(map(quote_ident, names))
+    left = _parsed(f"SELECT {shown}, {_targets(first)} FROM (SELECT 1) AS part ({shown})")
+    left["fromClause"][0]["RangeSubselect"]["subquery"] = {"SelectStmt": body["larg"]}
+    olds = ", ".join(quote_ident(_OLD + name) for name in first)
+    right = _parsed(f"SELECT {shown}, {_targets(following)} FROM (SELECT 1) AS part ({shown}, {olds})")
+    right["fromClause"][0]["RangeSubselect"]["subquery"] = {
+        "SelectStmt": _with_columns_before(body["rarg"], item["ctename"], list(first), ends, item.get("location"))}
+    table = {name: value for name, value in item.items() if name not in ("search_clause", "cycle_clause")}
+    if "aliascolnames" in item:
+        table["aliascolnames"] = [*item["aliascolnames"], *({"String": {"sval": name}} for name in first)]
+    return {**table, "ctequery": {"SelectStmt": {**body, "larg": left, "rarg": right}}}
+
+
+def _column_names(item: Node, query: Node) -> list[str]:
+    while "larg" in query:
+        query = query["larg"]
+    names = []
+    for target in query.get("targetList", ()):
+        body = target["ResTarget"]
+        if "A_Star" in str(body["val"].get("ColumnRef", "")):
+            raise FeatureNotSupported("SEARCH and CYCLE of SELECT *; name the columns", position=item.get("location"))
+        names.append(body["name"] if "name" in body else output_name(body["val"]))
+    count = len(query["valuesLists"][0]["List"]["items"]) if "valuesLists" in query else 0
+    names += [f"column{number}" for number in range(1, count + 1)]
+    aliases = names_of(item.get("aliascolnames", []))
+    return [*aliases, *names[len(aliases):]]
+
+
+def _named(clause: Node, key: str, names: Sequence[str]) -> list[str]:
+    columns = names_of(clause[key])
+    for name in columns:
+        if name not in names:
+            raise SyntaxFailure(f'column "{name}" not in WITH query column list', position=clause.get("location"))
+    return [quote_ident(name) for name in columns]
+
+
+def _item(columns: list[str]) -> str:
+    return columns[0] if len(columns) == 1 else f"jsonb_build_array({', '.join(columns)})"
+
+
+def _constant(node: Node) -> str:
+    """The text of a constant; PostgreSQL takes nothing else."""
+    value = node.get("TypeCast", {}).get("arg", node).get("A_Const", {})
+    if "boolval" in value:
+        return str(value["boolval"].get("boolval", False))
+    if "sval" in value:
+        text: str = value["sval"].get("sval", "")
+        return "'" + text.replace("'", "''") + "'"
+    if "ival" in value:
+        return str(value["ival"].get("ival", 0))
+    raise FeatureNotSupported("marks of CYCLE are booleans, texts or whole numbers")
+
+
+def _targets(columns: dict[str, str]) -> str:
+    return ", ".join(f"{value} AS {quote_ident(name)}" for name, value in columns.items())
+
+
+def _parsed(text: str) -> Node:
+    query: Node = Statement(text).node["SelectStmt"]
+    return query
+
+
+def _with_columns_before(query: Node, name: str, columns: list[str], ends: str, position: int | None) -> Node:
+    """The recursive part, with the added columns of the previous row."""
+    alias = _alias_of(query.get("fromClause", []), name)
+    if alias is None or "groupClause" in query or "distinctClause" in query:
+        raise FeatureNotSupported("SEARCH and CYCLE where the recursive part is not a plain SELECT", position=position)
+    added = ", ".join(f"{quote_ident(alias)}.{quote_ident(column)}" for column in columns)
+    condition = f" WHERE {ends.format(r=quote_ident(alias))}" if ends else ""
+    more = _parsed(f"SELECT {added}{condition}")
+    extended = {**query, "targetList": [*query["targetList"], *more["targetList"]]}
+    if ends:
+        parts = [part for part in (query.get("whereClause"), more["whereClause"]) if part is not None]
+        extended["whereClause"] = parts[0] if len(parts) == 1 else {"BoolExpr": {"boolop": "AND_EXPR", "args": parts}}
+    return extended
+
+
+def _alias_of(node: Any, name: str) -> str | None:
+    """The alias of the recursive query in its own FROM."""
+    for item in node:
+        if "RangeVar" in item and item["RangeVar"]["relname"] == name and "schemaname" not in item["RangeVar"]:
+            reference: str = item["RangeVar"].get("alias", {}).get("aliasname", name)
+            return reference
+        if "JoinExpr" in item and (alias := _alias_of([item["JoinExpr"]["larg"], item["JoinExpr"]["rarg"]], name)):
+            return alias
+    return None

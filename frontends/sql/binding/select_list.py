@@ -1,0 +1,60 @@
+"""The items of a SELECT list or of RETURNING, and references to them by number or name."""
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import AmbiguousColumn, InvalidColumnReference, SyntaxFailure, UndefinedTable
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.output_names import output_name
+from phantomdb.frontends.sql.binding.rows import RowBinder
+from phantomdb.frontends.sql.binding.scope import NamedColumns
+from phantomdb.frontends.sql.binding.set_returning import record_columns
+from phantomdb.frontends.sql.syntax.parse import Node, names_of, part, text_of
+
+
+def select_item(target: Node, binder: BaseExpressionBinder) -> NamedColumns:
+    """An item of a SELECT list; several for `*`."""
+    body = target["ResTarget"]
+    node = body["val"]
+    steps: Sequence[Node] = node["A_Indirection"]["indirection"] if "A_Indirection" in node else ()
+    if len(steps) == 1 and "A_Star" in steps[0] and (
+            columns := record_columns(binder, node["A_Indirection"]["arg"])) is not None:
+        return columns
+    fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else ()
+    if (row := RowBinder(binder).starred(node)) is not None and row.type.composite is not None:
+        return [(name, binder.builder.settle(field))
+                for name, field in zip(row.type.composite.names, binder.builder.parts(row).fields, strict=True)]
+    if not fields or "A_Star" not in fields[-1]:
+        return [(body["name"] if "name" in body else output_name(node), binder.bind(node))]
+    position = node["ColumnRef"].get("location")
+    binder.queries.names.fields.are_decisive = True
+    if len(fields) == 1:
+        if not binder.scope.relations:
+            raise SyntaxFailure("SELECT * with no tables specified is not valid", position=position)
+        return list(binder.scope.columns)
+    *schema, alias = names_of(fields[:-1])
+    relation = binder.scope.relation(alias, schema[-1] if schema else "", position)
+    if relation is None:
+        raise UndefinedTable(f'missing FROM-clause entry for table "{alias}"', position=position)
+    return list(relation.columns)
+
+
+def referenced_item(node: Node, items: NamedColumns, clause: str) -> plan.Expression | None:
+    """What ORDER BY 2 or ORDER BY alias means; None: an expression over the input."""
+    kind, body = part(node)
+    if kind == "A_Const":
+        number: int | None = body["ival"].get("ival", 0) if "ival" in body else None
+        if number is None:
+            raise SyntaxFailure(f"non-integer constant in {clause}", position=body.get("location"))
+        if not 1 <= number <= len(items):
+            raise InvalidColumnReference(f"{clause} position {number} is not in select list",
+                                         position=body.get("location"))
+        return items[number - 1][1]
+    if kind == "ColumnRef" and len(body["fields"]) == 1:
+        name = text_of(body["fields"][0]) if "String" in body["fields"][0] else "*"
+        values = [value for alias, value in items if alias == name]
+        if values and any(value != values[0] for value in values[1:]):
+            raise AmbiguousColumn(f'{clause} "{name}" is ambiguous', position=body.get("location"))
+        return values[0] if values else None
+    return None

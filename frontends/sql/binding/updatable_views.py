@@ -1,0 +1,90 @@
+"""INSERT, UPDATE and DELETE of a view over one table: they change the rows of the table that the view shows.
+
+    CREATE VIEW cheap AS SELECT id, price FROM item WHERE price < 5
+    UPDATE cheap SET price = 1        ->  UPDATE item SET price = 1 WHERE price < 5
+"""
+from __future__ import annotations
+
+from phantomdb.core._ext.dataclass import dataclass, replace
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Column, Table, View
+from phantomdb.core.catalog.views import ShownRows, shown_rows, view_below
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import FeatureNotSupported, UndefinedColumn
+from phantomdb.core.query.planning.rewrite import transform
+from phantomdb.frontends.sql.binding.from_clause import FromItem
+from phantomdb.frontends.sql.binding.scope import NamedColumns
+
+
+@dataclass(frozen=True, slots=True)
+class UpdatableView:
+    """`columns`: the expression of each column of the view over the columns of `scan`; `conditions` are over them,
+    too."""
+
+    view: View
+    table: Table
+    scan: plan.Scan
+    columns: tuple[plan.Expression, ...]
+    conditions: tuple[plan.Expression, ...]
+    _catalog: Catalog
+
+    def column(self, name: str, position: int | None = None) -> Column:
+        """The table's column behind one of the view. UndefinedColumn; FeatureNotSupported: it is computed."""
+        if name not in self.view.column_names:
+            raise UndefinedColumn(f'column "{name}" of relation "{self.view.name}" does not exist', column=name,
+                                  position=position)
+        value = self.columns[self.view.column_names.index(name)]
+        source = next((item.source for item in self.scan.columns if item.column == value), None)
+        if not isinstance(source, int) or source <= 0:
+            raise FeatureNotSupported(f'column "{name}" of view "{self.view.name}" is computed: it takes no value',
+                                      position=position)
+        return self.table.column_by_id(source)
+
+    def checks(self) -> tuple[plan.ViewCheck, ...]:
+        """The conditions on a new row by WITH CHECK OPTION of the view, and of the views below it."""
+        return _checks(self._catalog, self.view, is_asked=False)
+
+    def shown(self, item: FromItem) -> FromItem:
+        """The table as an item of FROM, with the names and the values of the view."""
+        assert isinstance(item.plan, plan.Scan)
+        item.scope.relations[0].columns = self._named(item.plan)
+        return item
+
+    def _named(self, scan: plan.Scan) -> NamedColumns:
+        return list(zip(self.view.column_names, self._over(scan, self.columns), strict=True))
+
+    def restricted(self, node: plan.Node, scan: plan.Scan) -> plan.Node:
+        """The rows of `node` that the view shows."""
+        for condition in self._over(scan, self.conditions):
+            node = plan.Filter(node, condition)
+        return node
+
+    def _over(self, scan: plan.Scan, expressions: tuple[plan.Expression, ...]) -> tuple[plan.Expression, ...]:
+        return ShownRows(self.scan, self.columns, self.conditions).over(scan, expressions)
+
+
+def updatable(catalog: Catalog, view: View, position: int | None = None) -> UpdatableView:
+    """ViewNotUpdatable: it does not show the rows of one table."""
+    shown = shown_rows(view, position)
+    return UpdatableView(view, catalog.table(shown.scan.table), *shown, catalog)
+
+
+def _checks(catalog: Catalog, view: View, is_asked: bool) -> tuple[plan.ViewCheck, ...]:
+    """The checks of the view below come first. `is_asked`: a view above says CASCADED."""
+    is_cascaded = is_asked or view.check_option == "cascaded"
+    below = view_below(catalog, view)
+    checks = () if below is None else _checks(catalog, below, is_cascaded)
+    if not is_cascaded and not view.check_option:
+        return checks
+    inherited = set() if below is None else set(_stored_conditions(catalog, below))
+    return (*checks, *(plan.ViewCheck(view.name, condition) for condition in _stored_conditions(catalog, view)
+                       if condition not in inherited))
+
+
+def _stored_conditions(catalog: Catalog, view: View) -> list[plan.Expression]:
+    """All conditions of a view, over the columns of its table by their ids."""
+    of = updatable(catalog, view)
+    stored = {item.column.id: replace(item.column, id=item.source) for item in of.scan.columns
+              if isinstance(item.source, int)}
+    return [transform(condition, lambda part: stored.get(part.id, part) if isinstance(part, plan.Column) else part)
+            for condition in reversed(of.conditions)]

@@ -1,0 +1,125 @@
+"""Windows: OVER, named windows, and frames (ROWS, RANGE or GROUPS BETWEEN two bounds), with PostgreSQL's rules of what
+fits together."""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import Builder, is_untyped
+from phantomdb.core.query.errors import (
+    FeatureNotSupported,
+    InvalidPrecedingOrFollowingSize,
+    UndefinedObject,
+    WindowingError,
+)
+from phantomdb.core.query.plan import BoundKind, FrameUnit
+from phantomdb.core.query.planning.rewrite import substitute
+from phantomdb.core.query.values.coercion import without_parameters
+from phantomdb.core.values import BIGINT, INTERVAL, Kind
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.computed import ComputedColumns
+from phantomdb.frontends.sql.syntax.parse import Node
+
+_SPANNED = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
+_NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
+# Bits of PostgreSQL's frameOptions (its parsenodes.h).
+_IS_SPELLED_OUT = 0x1
+_UNITS = {0x2: FrameUnit.RANGE, 0x4: FrameUnit.ROWS, 0x8: FrameUnit.GROUPS}
+_STARTS = {0x20: BoundKind.UNBOUNDED_PRECEDING, 0x200: BoundKind.CURRENT_ROW, 0x800: BoundKind.PRECEDING,
+           0x2000: BoundKind.FOLLOWING}
+_STOPS = {0x100: BoundKind.UNBOUNDED_FOLLOWING, 0x400: BoundKind.CURRENT_ROW, 0x1000: BoundKind.PRECEDING,
+          0x4000: BoundKind.FOLLOWING}
+_EXCLUDED = {0x8000: "current row", 0x10000: "group", 0x20000: "ties"}
+
+
+def bind_over(binder: BaseExpressionBinder, call: plan.AggregateCall, window: Node) -> plan.WindowCall:
+    """The window that an OVER names or spells out."""
+    if "name" in window:
+        window = _window(binder, window["name"], window)
+    partition, order = _partition_and_order(binder, window)
+    inner = binder.within(c.WINDOW)
+    keys = binder.builder.ordered([inner.sort_key(item) for item in order])
+    frame = _frame(inner, window, keys) if window["frameOptions"] & _IS_SPELLED_OUT else None
+    return plan.WindowCall(call.type, call, tuple(inner.settled(item) for item in partition), keys, frame)
+
+
+def _window(binder: BaseExpressionBinder, name: str, user: Node) -> Node:
+    if name not in binder.windows:
+        raise UndefinedObject(f'window "{name}" does not exist', position=user.get("location"))
+    return binder.windows[name]
+
+
+def _partition_and_order(binder: BaseExpressionBinder, window: Node) -> tuple[list[Node], list[Node]]:
+    """PARTITION BY and ORDER BY of a window; one that begins with the name of another inherits them."""
+    partition, order = window.get("partitionClause", []), window.get("orderClause", [])
+    name, position = window.get("refname"), window.get("location")
+    if name is None:
+        return partition, order
+    base = _window(binder, name, window)
+    if partition:
+        raise WindowingError(f'cannot override PARTITION BY clause of window "{name}"', position=position)
+    if base["frameOptions"] & _IS_SPELLED_OUT:
+        raise WindowingError(f'cannot copy window "{name}" because it has a frame clause', position=position)
+    partition, inherited = _partition_and_order(binder, base)
+    if order and inherited:
+        raise WindowingError(f'cannot override ORDER BY clause of window "{name}"', position=position)
+    return partition, order or inherited
+
+
+def _frame(binder: BaseExpressionBinder, window: Node, keys: Sequence[plan.SortKey]) -> plan.Frame:
+    """`keys`: of the window's ORDER BY. WindowingError, InvalidPrecedingOrFollowingSize, FeatureNotSupported."""
+    builder, bits, position = binder.builder, window["frameOptions"], window.get("location")
+    unit = next(value for bit, value in _UNITS.items() if bits & bit)
+    start, stop = (next(value for bit, value in known.items() if bits & bit) for known in (_STARTS, _STOPS))
+    offsets = [binder.bind(window[name]) if name in window else None for name in ("startOffset", "endOffset")]
+    if unit is FrameUnit.GROUPS and not keys:
+        raise WindowingError("GROUPS mode requires an ORDER BY clause", position=position)
+    if unit is FrameUnit.RANGE and len(keys) != 1 and offsets != [None, None]:
+        raise WindowingError("RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column",
+                             position=position)
+
+    def offset(expression: plan.Expression | None) -> plan.Expression | None:
+        if expression is None:
+            return None
+        if unit is not FrameUnit.RANGE:
+            expression = builder.cast(expression, BIGINT)
+        else:
+            type_ = keys[0].expression.type
+            if type_.kind in _SPANNED:
+                expression = builder.cast(expression, INTERVAL)
+            elif type_.kind in _NUMBERS and is_untyped(expression):
+                expression = builder.cast(expression, without_parameters(type_))
+            elif type_.kind not in _NUMBERS or expression.type.kind not in _NUMBERS:
+                raise FeatureNotSupported("RANGE with offset PRECEDING/FOLLOWING is not supported for column type "
+                                          f"{type_} and offset type {expression.type}", position=position)
+        if isinstance(expression, plan.Literal) and isinstance(expression.value, int) and expression.value < 0:
+            raise InvalidPrecedingOrFollowingSize("frame offset must not be negative", position=position)
+        return expression
+
+    return plan.Frame(unit, start, offset(offsets[0]), stop, offset(offsets[1]),
+                      next((word for bit, word in _EXCLUDED.items() if bits & bit), ""))
+
+
+def extract_windows(builder: Builder, tree: plan.Node, parts: Any) -> tuple[plan.Node, Any]:
+    """Replaces the window calls by columns of one Window node."""
+    calls: dict[plan.WindowCall, plan.Column] = {}
+
+    def extract(part: Any, inside: bool) -> Any:
+        if isinstance(part, plan.WindowCall) and not inside:
+            if part not in calls:
+                calls[part] = builder.column(part.type, part.call.name)
+            return calls[part]
+        return None
+
+    parts = tuple(type(part)(substitute(tuple(part), extract)) for part in parts)
+    if not calls:
+        return tree, parts
+    computed = ComputedColumns(builder)                      # partitions and sort keys, each computed once
+    items = tuple([plan.Item(column, replace(
+        call, partition_by=tuple(map(computed.column, call.partition_by)),
+        order_by=tuple([replace(key, expression=computed.column(key.expression)) for key in call.order_by])))
+        for call, column in calls.items()])
+    return plan.Window(computed.below(tree), items), parts

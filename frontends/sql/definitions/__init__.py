@@ -1,0 +1,1 @@
+"""CREATE, ALTER and DROP: a module for each kind of object."""

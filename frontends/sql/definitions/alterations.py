@@ -1,0 +1,441 @@
+"""ALTER TABLE, COLLECTION, INDEX and SEQUENCE, and RENAME of every kind of object.
+
+The actions of one ALTER TABLE run in PostgreSQL's order: first those that drop, then columns and their properties, then
+keys, and last the constraints that may need them.
+"""
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from functools import partial
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import alteration, constraints, triggers
+from phantomdb.core.catalog import definition as d
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import columns_of
+from phantomdb.core.catalog.names import constraint_names
+from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
+from phantomdb.core.catalog.partitions.definition import require_free_column
+from phantomdb.core.catalog.policies import with_conditions
+from phantomdb.core.catalog.spreading import set_spread
+from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
+from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
+from phantomdb.frontends.sql.binding.names import Relation
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions import filled
+from phantomdb.frontends.sql.definitions.column_types import change_type
+from phantomdb.frontends.sql.definitions.columns import bind_column, bind_constraint, bind_key, own_constraints
+from phantomdb.frontends.sql.definitions.composites import alter_attributes, rename_attribute
+from phantomdb.frontends.sql.definitions.domains import rename_domain
+from phantomdb.frontends.sql.definitions.enumerations import rename_type
+from phantomdb.frontends.sql.definitions.indexes import expiry
+from phantomdb.frontends.sql.definitions.nodes import (
+    QualifiedName,
+    Written,
+    column_of,
+    only,
+    options,
+    pass_over,
+    with_renamed_column,
+)
+from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
+from phantomdb.frontends.sql.definitions.spreading import spread_action
+from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Restart, Work
+from phantomdb.frontends.sql.definitions.tables import read_validator
+from phantomdb.frontends.sql.definitions.views import alter_view_options
+from phantomdb.frontends.sql.partitions.statements import bind_partition_command
+from phantomdb.frontends.sql.routines.definitions import KINDS, move_function
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
+
+_DROP, _TYPE, _ADD_COLUMN, _COLUMN, _KEY, _CONSTRAINT, _OTHER = range(7)
+_Apply = Callable[[Catalog], Change]
+_Ranked = tuple[int, _Apply]
+
+
+def bind_alter_table(work: Work, node: Node) -> None:
+    """AlterTableStmt: of a table, collection or index."""
+    only(work, node, "relation", "cmds", "objtype", "missing_ok")
+    if node["objtype"] == "OBJECT_TYPE":
+        alter_attributes(work, node)
+        return
+    name, if_exists = QualifiedName.of(node["relation"]), "missing_ok" in node
+    commands = []
+    for item in node["cmds"]:
+        if (command := item["AlterTableCmd"])["subtype"] in _WITHOUT_EFFECT:
+            work.notice(f"{_words(command)} has no effect here")
+        else:
+            commands.append(command)
+    if commands and "PartitionCmd" in commands[0].get("def", ()):
+        bind_partition_command(work, node, commands[0])
+        return
+    if node["objtype"] == "OBJECT_INDEX":
+        _alter_index(work, name, if_exists, commands)
+        return
+    relation = find(work, name, if_exists)
+    if relation is None or not commands:
+        return
+    if isinstance(relation, View) and all(command["subtype"].endswith("etRelOptions") for command in commands):
+        alter_view_options(work, relation, commands)
+        return
+    if node["objtype"] != "OBJECT_TABLE":
+        raise _unsupported(commands[0], node["objtype"])
+    if not isinstance(relation, Table):
+        raise _wrong_type(name, "table")
+    actions = [action for command in commands for action in _action(work, relation.id, command)]
+    work.definition.steps += [ChangeCatalog(apply) for _, apply in sorted(actions, key=lambda action: action[0])]
+    work.definition.steps += filled.restarts(work, relation.id, commands)
+
+
+_VALIDATIONS = (ValidateCheck, ValidateForeignKey)
+
+
+def find(work: Work, name: QualifiedName, if_exists: bool, kind: str = "relation") -> Relation | None:
+    """The relation of that name. None, and a notice: there is none, and IF EXISTS allows that. UndefinedTable,
+    UndefinedSchema."""
+    if if_exists and name.schema and work.names.catalog.schema(work.names.database.id, name.schema) is None:
+        work.notice(f'schema "{name.schema}" does not exist, skipping')
+        return None
+    relation = work.names.find(name.name, name.schema, name.position)
+    if relation is None:
+        if not if_exists:
+            raise UndefinedTable(f'{kind} "{name}" does not exist', position=name.position, table=name.name)
+        work.notice(f'{kind} "{name}" does not exist, skipping')
+    return relation
+
+
+def _wrong_type(name: QualifiedName, kind: str) -> WrongObjectType:
+    return WrongObjectType(f'"{name.name}" is not a {kind.removeprefix("OBJECT_").lower()}', position=name.position,
+                           table=name.name)
+
+
+# -------------------------------------------------------------------- actions of ALTER TABLE
+
+def _action(work: Work, table: int, command: Node) -> list[_Ranked]:
+    only(work, command, "subtype", "name", "def", "behavior", "missing_ok")
+    if (hashed := spread_action(command)) is not None:
+        return [(_OTHER if hashed else _DROP, partial(set_spread, table=table, columns=hashed))]
+    bind = _ACTIONS.get(command["subtype"])
+    if bind is None:
+        raise _unsupported(command, "OBJECT_TABLE")
+    return bind(work, table, command)
+
+
+def _words(command: Node) -> str:
+    """AT_SetStatistics is SET STATISTICS."""
+    words = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", command["subtype"].removeprefix("AT_")).upper()
+    return "OWNER TO" if words == "CHANGE OWNER" else words.replace("TRIG", "TRIGGER")
+
+
+def _unsupported(command: Node, kind: str) -> FeatureNotSupported:
+    return FeatureNotSupported(f"ALTER {kind.removeprefix('OBJECT_')} ... {_words(command)} is not supported")
+
+
+def _add_constraint(work: Work, table: int, node: Node) -> _Ranked:
+    if "indexname" in node:
+        return _KEY, lambda catalog: constraints.add_key_by_index(catalog, table, node["indexname"], bind_key(
+            work, {name: value for name, value in node.items() if name != "indexname"}))
+    is_for_new_rows = node.get("skip_validation", False)     # NOT VALID: VALIDATE checks the existing ones
+
+    def apply(catalog: Catalog) -> Change:
+        bound = bind_constraint(work, work.names_in(catalog), node, x.Columns.of(catalog.table(table)))
+        change = constraints.add_constraint(catalog, table, bound)
+        if is_for_new_rows and change.work and isinstance(test := change.work[0], _VALIDATIONS):
+            return Change(constraints.set_validity(change.catalog, table, test.name, False))
+        return change
+
+    return _KEY if node["contype"] in ("CONSTR_PRIMARY", "CONSTR_UNIQUE") else _CONSTRAINT, apply
+
+
+def _add_column(work: Work, table: int, command: Node) -> list[_Ranked]:
+    """The column, then each of its constraints."""
+    node, was_there = command["def"]["ColumnDef"], False
+    name = node["colname"]
+
+    def apply(catalog: Catalog) -> Change:
+        nonlocal was_there
+        of = catalog.table(table)
+        if "missing_ok" in command and of.column(name) is not None:
+            work.notice(f'column "{name}" of relation "{of.name}" already exists, skipping')
+            was_there = True
+            return Change(catalog)
+        bound = bind_column(work, node, x.Columns.of(of))
+        missing, is_constant = x.constant(bound.default) if bound.default is not None else (None, True)
+        change = alteration.add_column(catalog, table, bound, missing, fill=not is_constant)
+        return filled.with_sequences(work.names, table, change)
+
+    def unless_there(rank: int, add: _Apply) -> _Ranked:
+        return rank, lambda catalog: Change(catalog) if was_there else add(catalog)
+
+    return [(_ADD_COLUMN, apply),
+            *(unless_there(*_add_constraint(work, table, item)) for item in own_constraints(node))]
+
+
+def _drop(work: Work, table: int, command: Node) -> list[_Ranked]:
+    """A column or a constraint."""
+    name, kind = command["name"], command["subtype"].removeprefix("AT_Drop").lower()
+
+    def apply(catalog: Catalog) -> Change:
+        of = catalog.table(table)
+        known = constraint_names(of) if kind == "constraint" else {column.name for column in of.columns}
+        if "missing_ok" in command and name not in known:
+            work.notice(f'{kind} "{name}" of relation "{of.name}" does not exist, skipping')
+            return Change(catalog)
+        if kind == "column":
+            require_free_column(catalog, table, name, "drop")
+        drop = constraints.drop_constraint if kind == "constraint" else alteration.drop_column
+        return drop(catalog, table, name, command["behavior"] == "DROP_CASCADE")
+
+    return [(_DROP, apply)]
+
+
+def _default(work: Work, table: int, command: Node) -> list[_Ranked]:
+    name = command["name"]
+    if "def" not in command:
+        return [(_DROP, lambda catalog: Change(alteration.set_default(catalog, table, name, None)))]
+
+    def apply(catalog: Catalog) -> Change:
+        of = catalog.table(table)
+        written = Written.behind_word(work.statement, command["def"])
+        bound = x.default(work.queries, written, column_of(of, name).type, name, x.Columns.of(of))
+        return filled.with_sequences(work.names, table,
+                                     Change(alteration.set_default(catalog, table, name, bound)))
+
+    return [(_CONSTRAINT, apply)]
+
+
+def _validate(_work: Work, table: int, command: Node) -> list[_Ranked]:
+    """VALIDATE CONSTRAINT checks all rows, even if they were checked before."""
+    name = command["name"]
+
+    def apply(catalog: Catalog) -> Change:
+        of = catalog.table(table)
+        if name not in constraint_names(of):
+            raise UndefinedObject(f'constraint "{name}" of relation "{of.name}" does not exist', table=of.name,
+                                  constraint=name)
+        catalog = constraints.set_validity(catalog, table, name, True)
+        if any(check.name == name for check in of.checks):
+            return Change(catalog, (ValidateCheck(table, name),))
+        is_foreign = any(key.name == name for key in of.foreign_keys)
+        return Change(catalog, (ValidateForeignKey(table, name),) if is_foreign else ())
+
+    return [(_OTHER, apply)]
+
+
+def _alter_constraint(_work: Work, table: int, command: Node) -> list[_Ranked]:
+    """ALTER CONSTRAINT: when a foreign key is checked."""
+    node = command["def"]["Constraint"]
+    is_deferred = node.get("initdeferred", False)
+
+    def apply(catalog: Catalog) -> Change:
+        of = catalog.table(table)
+        if all(key.name != node["conname"] for key in of.foreign_keys):
+            kind = WrongObjectType if node["conname"] in constraint_names(of) else UndefinedObject
+            raise kind(f'relation "{of.name}" has no foreign key "{node["conname"]}"', table=of.name)
+        return Change(catalog.with_object(replace(of, foreign_keys=tuple([
+            replace(key, is_deferrable=is_deferred or "deferrable" in node, is_deferred=is_deferred)
+            if key.name == node["conname"] else key for key in of.foreign_keys]))))
+
+    return [(_OTHER, apply)]
+
+
+def _options(work: Work, table: int, command: Node) -> list[_Ranked]:
+    """SET (validator = ...), RESET (validator), and storage parameters."""
+    parameters = options(command["def"]["List"]["items"])
+    option = parameters.pop("validator", None)
+    pass_over(work, parameters.values())
+    if option is None:
+        return []
+    validator = read_validator(option) if command["subtype"] == "AT_SetRelOptions" else ""
+    return [(_OTHER, lambda catalog: Change(alteration.set_validator(catalog, table, validator)))]
+
+
+def _enable_triggers(work: Work, table: int, command: Node) -> list[_Ranked]:
+    """ENABLE and DISABLE TRIGGER name, ALL or USER."""
+    if command["subtype"] == "AT_DisableTrigAll":
+        work.notice("foreign keys are still checked: they are no triggers here")
+    return [(_OTHER, partial(triggers.enable_triggers, table=table, name=command.get("name"),
+                             is_enabled=command["subtype"].startswith("AT_Enable")))]
+
+
+def _row_security(_work: Work, table: int, command: Node) -> list[_Ranked]:
+    """ENABLE, DISABLE, FORCE and NO FORCE ROW LEVEL SECURITY."""
+    def apply(catalog: Catalog) -> Change:
+        of, action = catalog.table(table), command["subtype"]
+        if of.materialized is not None:
+            raise WrongObjectType(f'"{of.name}" is a materialized view, which has no row security', table=of.name)
+        return Change(catalog.with_object(
+            replace(of, forces_row_security=action == "AT_ForceRowSecurity") if "Force" in action else
+            replace(of, has_row_security=action == "AT_EnableRowSecurity")))
+
+    return [(_OTHER, apply)]
+
+
+# How PostgreSQL stores a table, and who owns it: the admin owns all.
+_WITHOUT_EFFECT = {
+    "AT_ChangeOwner", "AT_ClusterOn", "AT_DropCluster", "AT_ReplicaIdentity", "AT_ResetOptions", "AT_SetAccessMethod",
+    "AT_SetCompression", "AT_SetLogged", "AT_SetOptions", "AT_SetStatistics", "AT_SetStorage", "AT_SetTableSpace",
+    "AT_SetUnLogged"}
+_ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
+    "AT_AddColumn": _add_column, "AT_DropColumn": _drop, "AT_DropConstraint": _drop, "AT_ColumnDefault": _default,
+    "AT_AddIdentity": lambda work, table, command: [(_CONSTRAINT, filled.add_identity(work, table, command))],
+    "AT_SetIdentity": lambda work, table, command: [(_CONSTRAINT, filled.set_identity(work, table, command))],
+    "AT_DropIdentity": lambda work, table, command: [(_DROP, filled.drop_filling(work, table, command))],
+    "AT_DropExpression": lambda work, table, command: [(_DROP, filled.drop_filling(work, table, command))],
+    "AT_AddConstraint": lambda work, table, command: [_add_constraint(work, table, command["def"]["Constraint"])],
+    "AT_SetNotNull": lambda _, table, command: [
+        (_COLUMN, lambda catalog: alteration.set_not_null(catalog, table, command["name"]))],
+    "AT_DropNotNull": lambda _, table, command: [
+        (_DROP, lambda catalog: Change(alteration.drop_not_null(catalog, table, command["name"])))],
+    "AT_AlterColumnType": lambda work, table, command: [
+        (_TYPE, lambda catalog: change_type(work, catalog, table, command["name"], command["def"]["ColumnDef"]))],
+    **dict.fromkeys(("AT_EnableTrig", "AT_EnableAlwaysTrig", "AT_EnableTrigAll", "AT_EnableTrigUser", "AT_DisableTrig",
+                     "AT_DisableTrigAll", "AT_DisableTrigUser"), _enable_triggers),
+    "AT_AlterConstraint": _alter_constraint,
+    **dict.fromkeys(("AT_EnableRowSecurity", "AT_DisableRowSecurity", "AT_ForceRowSecurity", "AT_NoForceRowSecurity"),
+                    _row_security),
+    "AT_ValidateConstraint": _validate, "AT_SetRelOptions": _options, "AT_ResetRelOptions": _options}
+
+
+# -------------------------------------------------------------------- RENAME
+
+def bind_rename(work: Work, node: Node) -> None:
+    """RenameStmt."""
+    only(work, node, "renameType", "relation", "object", "subname", "newname", "missing_ok")
+    kind, old, new = node["renameType"], node.get("subname", ""), node["newname"]
+    if kind == "OBJECT_SCHEMA":
+        schema = work.names.schema(old).id
+        work.add(lambda catalog: Change(d.rename_schema(catalog, schema, new)))
+        return
+    if kind == "OBJECT_DOMAIN":
+        rename_domain(work, names_of(node["object"]["List"]["items"]), new)
+        return
+    if kind == "OBJECT_TYPE":
+        rename_type(work, names_of(node["object"]["List"]["items"]), new)
+        return
+    if kind == "OBJECT_ATTRIBUTE":
+        rename_attribute(work, node["relation"], old, new)
+        return
+    if kind in KINDS:
+        move_function(work, node["object"], kind, name=new)
+        return
+    if kind not in (*_RENAMED, "OBJECT_INDEX", "OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER"):
+        raise FeatureNotSupported(f"ALTER {kind.removeprefix('OBJECT_')} ... RENAME is not supported")
+    name, if_exists = QualifiedName.of(node["relation"]), "missing_ok" in node
+    if kind == "OBJECT_INDEX":
+        if (table := find_index(work, name, if_exists)) is not None:
+            work.add(lambda catalog: Change(constraints.rename_index(catalog, table.id, name.name, new)))
+        return
+    relation = find(work, name, if_exists)
+    if relation is None:
+        return
+    if kind in _RENAMED:
+        if not isinstance(relation, _RENAMED[kind]):
+            raise _wrong_type(name, kind)
+        work.add(lambda catalog: Change(d.rename_relation(catalog, relation.id, new)))
+        return
+    if isinstance(relation, View) and kind == "OBJECT_COLUMN":
+        work.add(lambda catalog: Change(d.rename_view_column(catalog, relation.id, old, new)))
+        return
+    if not isinstance(relation, Table):
+        raise _wrong_type(name, "table")
+    if kind == "OBJECT_TRIGGER":
+        work.add(partial(triggers.rename_trigger, table=relation.id, name=old, new_name=new))
+        return
+    rename = _rename_column if kind == "OBJECT_COLUMN" else constraints.rename_constraint
+    work.add(lambda catalog: Change(rename(catalog, relation.id, old, new)))
+
+
+def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
+    """Renames the column in the texts of expressions, too: users see them, and a change of type parses them again."""
+    catalog = alteration.rename_column(catalog, table, old, new)
+    of = catalog.table(table)
+    column = column_of(of, new).id
+
+    def renamed(stored: StoredExpression) -> StoredExpression:
+        return with_renamed_column(stored, old, new) if column in columns_of(stored) else stored
+
+    return catalog.with_object(replace(
+        of, columns=tuple(replace(item, generated=item.generated and renamed(item.generated)) for item in of.columns),
+        policies=tuple(with_conditions(policy, renamed) for policy in of.policies),
+        checks=tuple(replace(check, condition=renamed(check.condition)) for check in of.checks),
+        indexes=tuple(replace(index, predicate=index.predicate and renamed(index.predicate), columns=tuple(
+            replace(part, expression=part.expression and renamed(part.expression)) for part in index.columns))
+            for index in of.indexes)))
+
+
+# ALTER TABLE renames views and sequences, too, as in PostgreSQL.
+_RENAMED: dict[str, type | tuple[type, ...]] = {
+    "OBJECT_TABLE": (Table, View, Sequence), "OBJECT_VIEW": View, "OBJECT_MATVIEW": Table, "OBJECT_SEQUENCE": Sequence}
+
+
+# -------------------------------------------------------------------- indexes
+
+def _alter_index(work: Work, name: QualifiedName, if_exists: bool, commands: list[Node]) -> None:
+    table = find_index(work, name, if_exists)
+    for command in commands:
+        if command["subtype"] not in ("AT_SetRelOptions", "AT_ResetRelOptions"):
+            raise _unsupported(command, "OBJECT_INDEX")
+        for option in options(command["def"]["List"]["items"]).values():
+            if option["defname"] != "expire_after":
+                raise FeatureNotSupported(f"{option['defname']} cannot be changed", position=option.get("location"))
+            ttl_s = expiry(option) if "arg" in option else None
+            if table is not None:
+                work.add(partial(_set_expiry, table=table.id, name=name.name, ttl_s=ttl_s))
+
+
+def _set_expiry(catalog: Catalog, table: int, name: str, ttl_s: float | None) -> Change:
+    return Change(constraints.set_expiry(catalog, table, name, ttl_s))
+
+
+def find_index(work: Work, name: QualifiedName, if_exists: bool) -> Table | None:
+    """The table of an index. UndefinedObject, UndefinedSchema."""
+    if if_exists and name.schema and work.names.catalog.schema(work.names.database.id, name.schema) is None:
+        work.notice(f'schema "{name.schema}" does not exist, skipping')
+        return None
+    path = work.names.path(name.schema, name.position)
+    entry = work.names.catalog.find_index(path, name.name)
+    if entry is not None:
+        return entry[0]
+    if work.names.catalog.find(path, name.name) is not None:
+        raise WrongObjectType(f'"{name.name}" is not an index', position=name.position, table=name.name)
+    if not if_exists:
+        raise UndefinedObject(f'index "{name}" does not exist', position=name.position)
+    work.notice(f'index "{name}" does not exist, skipping')
+    return None
+
+
+# -------------------------------------------------------------------- sequences
+
+def bind_alter_sequence(work: Work, node: Node) -> None:
+    """AlterSeqStmt."""
+    only(work, node, "sequence", "options", "missing_ok")
+    name = QualifiedName.of(node["sequence"])
+    sequence = find(work, name, "missing_ok" in node)
+    if sequence is not None and not isinstance(sequence, Sequence):
+        raise _wrong_type(name, "sequence")
+    chosen = sequence_options(node["options"], of_sequence=True)
+    if sequence is None:
+        return
+    if chosen.values or chosen.type or chosen.owner is not None:
+        work.add(lambda catalog: _alter_sequence(work, catalog, sequence.id, chosen))
+    if chosen.is_restarted:
+        work.definition.steps.append(Restart(sequence.id, chosen.restart))
+
+
+def _alter_sequence(work: Work, catalog: Catalog, sequence: int, chosen: SequenceOptions) -> Change:
+    catalog = altered(catalog, sequence, chosen)
+    if chosen.owner is not None:
+        owner = sequence_owner(work, catalog, chosen.owner)
+        catalog = catalog.with_object(replace(catalog.sequence(sequence), owner=owner))
+    return Change(catalog)
+
+
+def sequence_owner(work: Work, catalog: Catalog, path: list[str]) -> tuple[int, int] | None:
+    """OWNED BY table.column as ids; None for NONE. WrongObjectType, UndefinedTable, UndefinedColumn."""
+    if not path:
+        return None
+    if len(path) not in (2, 3):
+        raise WrongObjectType("OWNED BY takes table.column or NONE")
+    table = work.names_in(catalog).table(path[-2], path[0] if len(path) == 3 else "")
+    return table.id, column_of(table, path[-1]).id

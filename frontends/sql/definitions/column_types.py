@@ -1,0 +1,109 @@
+"""ALTER TABLE ... ALTER COLUMN ... [SET DATA] TYPE type [COLLATE "C"] [USING expression].
+
+The statement rewrites all rows in its transaction, unless the new type holds every value of the old one in the same
+form (a longer varchar, bigint for integer, ...). It binds the default, checks and indexes of the column again over the
+new type. It fails if a view or a generated column uses the column. """
+from __future__ import annotations
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import alteration
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import columns_of
+from phantomdb.core.catalog.domains import with_domain_checks, without_domain_checks
+from phantomdb.core.catalog.objects import Check, Column, Index, IndexColumn, StoredExpression, Table
+from phantomdb.core.catalog.partitions.definition import require_free_column
+from phantomdb.core.catalog.triggers import uses_column
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query.errors import DatatypeMismatch, DependentObjects, QueryError, UndefinedObject
+from phantomdb.core.values import Type
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.datatypes import domain_of, is_serial, name_of_type, stored_type
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.columns import check_collation
+from phantomdb.frontends.sql.definitions.nodes import Written, column_of, only
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node
+
+
+def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node) -> Change:
+    """`node`: the ColumnDef with the new type of column `name`. UndefinedColumn, UndefinedObject, DatatypeMismatch, and
+    all errors of alteration.change_type()."""
+    only(work, node, "typeName", "collClause", "raw_default")
+    collation = check_collation(node.get("collClause", {}).get("collname", []), node.get("location"))
+    if is_serial(node["typeName"]):
+        raise UndefinedObject(f'type "{name_of_type(node["typeName"])}" does not exist',
+                              position=node["typeName"].get("location"))
+    of, queries, type_ = catalog.table(table), work.queries, stored_type(node["typeName"], work.names)
+    domain, column = domain_of(node["typeName"], work.names), column_of(of, name)
+    require_free_column(catalog, table, name, "alter")
+    if trigger := next((trigger for trigger in of.triggers if uses_column(trigger, column.id)), None):
+        raise DependentObjects(f"cannot alter type of a column used in a trigger definition: {trigger.name}; drop it "
+                               "first, and create it again")
+    is_moved = column.domain != (None if domain is None else domain.id)
+    if is_moved:                                             # the new domain's conditions replace the old one's
+        of = replace(without_domain_checks(of, column), columns=tuple([
+            replace(other, domain=None if domain is None else domain.id) if other is column else other
+            for other in of.columns]))
+        catalog, column = catalog.with_object(of), column_of(of, name)
+    after = replace(of, columns=tuple(replace(other, type=type_, default=_default(queries, other, type_),
+                                              collation=collation) if other is column else other
+                                      for other in of.columns))
+    columns = x.Columns.of(after)
+
+    def names_it(expression: StoredExpression | None) -> bool:
+        return column.id in columns_of(expression)
+
+    def rebound_check(check: Check) -> Check:
+        if not names_it(check.condition) or check.domain is not None or check.partition is not None:
+            return check
+        return replace(check, condition=x.condition(queries, Written.stored(check.condition), columns, x.CHECK))
+
+    def rebound_part(part: IndexColumn) -> IndexColumn:
+        if part.expression is None or not names_it(part.expression):
+            return part
+        return replace(part, expression=x.indexed(queries, Written.stored(part.expression), columns))
+
+    def rebound_index(index: Index) -> Index:
+        if index.partition is not None:                      # core refuses if its expressions use the column
+            return index
+        predicate = index.predicate
+        if predicate is not None and names_it(predicate):
+            predicate = x.condition(queries, Written.stored(predicate), columns, x.PREDICATE)
+        return replace(index, columns=tuple(map(rebound_part, index.columns)), predicate=predicate)
+
+    try:
+        after = replace(after, checks=tuple(map(rebound_check, of.checks)),
+                        indexes=tuple(map(rebound_index, of.indexes)))
+    except QueryError as error:
+        error.position = None                                # it points into their text
+        raise
+    using = Written.behind_word(work.statement, node["raw_default"]) if "raw_default" in node else None
+    change = alteration.change_type(catalog, after, column, _conversion(queries, of, column, type_, using))
+    if not is_moved:
+        return change
+    checked = with_domain_checks(change.catalog, table, column.id)
+    return change._replace(catalog=checked.catalog, work=(*change.work, *checked.work))
+
+
+def _default(queries: BaseQueryBinder, column: Column, type_: Type) -> StoredExpression | None:
+    if column.default is None:
+        return None
+    try:
+        return column.default.changed(lambda bound: queries.builder.assign(bound, type_, column.name))
+    except QueryError:
+        raise DatatypeMismatch(f'default for column "{column.name}" cannot be cast automatically to type {type_}',
+                               column=column.name) from None
+
+
+def _conversion(queries: BaseQueryBinder, table: Table, column: Column, type_: Type, using: Written | None
+                ) -> StoredExpression:
+    """The new value of the column, over the old columns of the row."""
+    builder = queries.builder
+    if using is not None:
+        stored = x.converted(queries, using, x.Columns.of(table))
+        return StoredExpression(stored.text, builder.assign(stored.bound, type_, column.name, using.position))
+    try:
+        return StoredExpression("", builder.assign(x.plan_column(column), type_, column.name))
+    except DatatypeMismatch:
+        raise DatatypeMismatch(f'column "{column.name}" cannot be cast automatically to type {type_}; add USING '
+                               f"{column.name}::{type_}", column=column.name) from None

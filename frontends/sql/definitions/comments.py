@@ -1,0 +1,103 @@
+"""COMMENT ON; NULL removes the comment."""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeVar
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import alteration
+from phantomdb.core.catalog.objects import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query.errors import UndefinedColumn, UndefinedObject, UndefinedSchema, WrongObjectType
+from phantomdb.frontends.sql.definitions.alterations import find, find_index
+from phantomdb.frontends.sql.definitions.domains import find_domain
+from phantomdb.frontends.sql.definitions.enumerations import find_any_type
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of, only
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
+from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
+
+Part = TypeVar("Part", Index, Check, ForeignKey, Trigger)
+_RELATIONS = ("OBJECT_TABLE", "OBJECT_VIEW", "OBJECT_MATVIEW", "OBJECT_SEQUENCE")
+
+
+def bind_comment(work: Work, node: Node) -> None:
+    """CommentStmt."""
+    only(work, node, "objtype", "object", "comment")
+    work.definition.tag = "COMMENT"
+    kind, text = node["objtype"], node.get("comment", "")
+    if kind == "OBJECT_COLUMN":
+        _on_column(work, names_of(node["object"]["List"]["items"]), text)
+    elif kind in ("OBJECT_INDEX", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER"):
+        _on_part(work, kind, names_of(node["object"]["List"]["items"]), text)
+    elif (item := _object(work, kind, node["object"])) is not None:
+        _change(work, item, lambda now: replace(now, comment=text))
+    else:
+        work.notice(f"COMMENT ON {kind.removeprefix('OBJECT_')} has no effect here")
+
+
+def _change(work: Work, item: CatalogObject, change: Callable[..., CatalogObject]) -> None:
+    work.add(lambda catalog: Change(catalog.with_object(change(catalog.objects[item.id]))))
+
+
+def _object(work: Work, kind: str, node: Node) -> CatalogObject | None:
+    """None: objects of this kind keep no comment."""
+    if kind in _RELATIONS:
+        name = QualifiedName.joined(names_of(node["List"]["items"]))
+        return work.names.table(name.name, name.schema) if kind == "OBJECT_TABLE" else find(work, name, False)
+    if kind in KINDS:
+        return existing_function(work, node["ObjectWithArgs"], kind)
+    if kind in ("OBJECT_TYPE", "OBJECT_DOMAIN"):
+        path = names_of(node["TypeName"]["names"])
+        return find_domain(work, path) if kind == "OBJECT_DOMAIN" else work.names.domain(path) or find_any_type(work,
+                                                                                                                path)
+    if kind == "OBJECT_SCHEMA":
+        return work.names.schema(text_of(node))
+    if kind == "OBJECT_DATABASE":
+        if (database := work.names.catalog.database(text_of(node))) is None:
+            raise UndefinedSchema(f'database "{text_of(node)}" does not exist')
+        return database
+    return None
+
+
+def _on_column(work: Work, path: list[str], text: str) -> None:
+    column = path.pop()
+    if not path:
+        raise WrongObjectType("a comment is on table.column")
+    name = QualifiedName.joined(path)
+    relation = work.names.relation(name.name, name.schema)
+    if not isinstance(relation, View):
+        column_of(relation, column)
+        work.add(lambda catalog: Change(alteration.set_comment(catalog, relation.id, text, column)))
+        return
+    if column not in relation.column_names:
+        raise UndefinedColumn(f'column "{column}" of relation "{relation.name}" does not exist', column=column)
+    comments = dict(relation.column_comments) | {relation.column_names.index(column) + 1: text}
+    _change(work, relation, lambda now: replace(now, column_comments=tuple(comments.items())))
+
+
+def _on_part(work: Work, kind: str, path: list[str], text: str) -> None:
+    name = path[-1]
+    owner = QualifiedName.joined(path if kind == "OBJECT_INDEX" else path[:-1])
+    table = find_index(work, owner, False) if kind == "OBJECT_INDEX" else work.names.table(owner.name, owner.schema)
+    assert table is not None
+
+    def commented(items: tuple[Part, ...]) -> tuple[Part, ...]:
+        return tuple([replace(item, comment=text) if item.name == name else item for item in items])
+
+    def change(now: Table) -> Table:
+        if kind == "OBJECT_TRIGGER":
+            return replace(now, triggers=commented(now.triggers))
+        now = replace(now, indexes=commented(now.indexes))
+        return now if kind == "OBJECT_INDEX" else replace(now, checks=commented(now.checks),
+                                                          foreign_keys=commented(now.foreign_keys))
+
+    parts: tuple[Index | Check | ForeignKey | Trigger, ...]
+    parts = table.triggers if kind == "OBJECT_TRIGGER" else (*table.indexes, *table.checks, *table.foreign_keys)
+    if any(item.name == name for item in parts):
+        _change(work, table, change)
+    elif name in (table.primary_key_name, *(item.name for item in table.references)):
+        work.notice("COMMENT ON a primary key or a foreign key NOT ENFORCED has no effect here")
+    else:
+        word = "trigger" if kind == "OBJECT_TRIGGER" else "constraint"
+        raise UndefinedObject(f'{word} "{name}" for table "{table.name}" does not exist', table=table.name)

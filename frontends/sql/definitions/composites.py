@@ -1,0 +1,102 @@
+"""CREATE TYPE ... AS (fields), and ALTER TYPE ... ADD, DROP, ALTER and RENAME ATTRIBUTE."""
+from __future__ import annotations
+
+from functools import partial
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import names as catalog_names
+from phantomdb.core.catalog.composites import columns_with, convert_column, obstacle_to_storing
+from phantomdb.core.catalog.dependencies import parts
+from phantomdb.core.catalog.enumerations import replace_type
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query.errors import (
+    DuplicateColumn,
+    FeatureNotSupported,
+    InvalidDefinition,
+    UndefinedColumn,
+    UndefinedObject,
+)
+from phantomdb.core.values import Composite, Type
+from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node
+
+
+def find_composite(work: Work, path: list[str]) -> Composite | None:
+    """A type of CREATE TYPE, not that of a table's rows."""
+    composite = work.names.composite(path)
+    return composite if composite is not None and work.names.catalog.get(composite.id) is composite else None
+
+
+def _existing(work: Work, relation: Node) -> Composite:
+    name = QualifiedName.of(relation)
+    if (composite := find_composite(work, [name.schema, name.name] if name.schema else [name.name])) is None:
+        raise UndefinedObject(f'composite type "{name.name}" does not exist', position=name.position)
+    return composite
+
+
+def _type_of(work: Work, column: Node) -> Type:
+    only(work, column, "colname", "typeName", "is_local")
+    domain = domain_of(column["typeName"], work.names)
+    if domain is not None and (domain.checks or not domain.is_nullable):
+        raise FeatureNotSupported(f"fields of domain {domain.name} are not supported: its conditions would not be "
+                                  "tested", position=column.get("location"))
+    return type_of(column["typeName"], work.names)
+
+
+def _new_name(name: str, fields: dict[str, Type] | tuple[str, ...]) -> str:
+    if name in fields:
+        raise DuplicateColumn(f'column "{name}" specified more than once', column=name)
+    return name
+
+
+def _missing(name: str, composite: Composite) -> UndefinedColumn:
+    return UndefinedColumn(f'column "{name}" of type {composite.name} does not exist', column=name)
+
+
+def bind_create_composite(work: Work, node: Node) -> None:
+    """CompositeTypeStmt."""
+    name, fields = QualifiedName.of(node["typevar"]), dict[str, Type]()
+    for column in (item["ColumnDef"] for item in node.get("coldeflist", ())):
+        fields[_new_name(column["colname"], fields)] = _type_of(work, column)
+    schema = work.names.creation_schema(name.schema).id
+    work.add(lambda catalog: Change(catalog.with_object(Composite(
+        catalog.new_id(), schema, catalog_names.checked(name.name), tuple(fields), tuple(fields.values())))))
+
+
+def alter_attributes(work: Work, node: Node) -> None:
+    """AlterTableStmt of a type."""
+    composite = _existing(work, node["relation"])
+    columns = columns_with(work.names.catalog, composite)
+    for command in (item["AlterTableCmd"] for item in node["cmds"]):
+        fields = dict(zip(composite.names, composite.types, strict=True))
+        if command["subtype"] == "AT_AddColumn":
+            column = command["def"]["ColumnDef"]
+            fields[_new_name(column["colname"], fields)] = _type_of(work, column)
+        elif command["name"] not in fields:
+            if "missing_ok" not in command:
+                raise _missing(command["name"], composite)
+            work.notice(f"{_missing(command['name'], composite)}, skipping")
+            continue
+        elif command["subtype"] == "AT_DropColumn":
+            del fields[command["name"]]
+        else:
+            fields[command["name"]] = _type_of(work, command["def"]["ColumnDef"])
+        composite = replace(composite, names=tuple(fields), types=tuple(fields.values()))
+        if any(isinstance(part, Composite) and part.id == composite.id for part in parts(composite.types)):
+            raise InvalidDefinition(f"composite type {composite.name} cannot be made a member of itself")
+        if columns and (reason := obstacle_to_storing(work.names.catalog, composite)) is not None:
+            raise FeatureNotSupported(f"a column has the type {composite.name}, which is not supported if {reason}")
+        for table, number in columns:
+            work.add(partial(convert_column, table=table, column=number, composite=composite))
+    work.add(lambda catalog: Change(catalog.with_object(composite)))
+
+
+def rename_attribute(work: Work, relation: Node, old: str, new: str) -> None:
+    composite = _existing(work, relation)
+    columns_with(work.names.catalog, composite)              # the texts of views and expressions have the old name
+    if old not in composite.names:
+        raise _missing(old, composite)
+    names = tuple([_new_name(new, composite.names) if name == old else name for name in composite.names])
+    work.add(lambda catalog: replace_type(catalog, replace(composite, names=names)))

@@ -1,0 +1,120 @@
+"""CREATE DOMAIN, ALTER DOMAIN and DROP DOMAIN."""
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import domains
+from phantomdb.core.catalog import names as catalog_names
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.composites import composite_of
+from phantomdb.core.catalog.objects import VALUE_ID, Check, Domain
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
+from phantomdb.core.values import Type
+from phantomdb.frontends.sql.binding.datatypes import domain_of, stored_type
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.columns import check_collation
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
+
+
+def bind_create_domain(work: Work, node: Node) -> None:
+    """CreateDomainStmt. A domain over another one copies its current conditions."""
+    only(work, node, "domainname", "typeName", "collClause", "constraints")
+    check_collation(node.get("collClause", {}).get("collname", []), node.get("location"))
+    name, type_ = QualifiedName.joined(names_of(node["domainname"])), stored_type(node["typeName"], work.names)
+    below = domain_of(node["typeName"], work.names)
+    if composite_of(type_) is not None:
+        raise FeatureNotSupported(f"domains of the composite type {type_} are not supported")
+    domain = Domain(0, work.names.creation_schema(name.schema).id, name.name, type_)
+    if below is not None:
+        domain = replace(domain, is_nullable=below.is_nullable, default=below.default, checks=below.checks)
+    constraints = [item["Constraint"] for item in node.get("constraints", ())]
+    stops = {location for item in constraints if (location := item.get("location")) is not None}
+    for item in constraints:
+        only(work, item, "contype", "conname", "raw_expr")
+        match item["contype"]:
+            case "CONSTR_NULL" | "CONSTR_NOTNULL":
+                domain = replace(domain, is_nullable=item["contype"] == "CONSTR_NULL")
+            case "CONSTR_DEFAULT":
+                written = Written.behind_word(work.statement, item["raw_expr"], stops)
+                domain = replace(domain, default=x.default(work.queries, written, type_, name.name, _value(type_)))
+            case "CONSTR_CHECK":
+                domain = replace(domain, checks=(*domain.checks, _check(work, domain, item)))
+            case _:
+                raise SyntaxFailure("a domain has NOT NULL, DEFAULT and CHECK", position=item.get("location"))
+    work.add(lambda catalog: domains.create_domain(catalog, domain))
+
+
+def _value(type_: Type) -> x.Columns:
+    """The only name that a condition of a domain may use: VALUE."""
+    return x.Columns("", [plan.Column(type_, VALUE_ID, "value")])
+
+
+def _check(work: Work, domain: Domain, node: Node) -> Check:
+    written = Written.enclosed(work.statement, node["raw_expr"])
+    taken = {check.name for check in domain.checks}
+    numbered = (f"{domain.name}_check{number or ''}" for number in range(len(taken) + 1))
+    return Check(node.get("conname") or next(name for name in numbered if name not in taken),
+                 x.condition(work.queries, written, _value(domain.type), x.CHECK))
+
+
+def bind_alter_domain(work: Work, node: Node) -> None:
+    """AlterDomainStmt."""
+    only(work, node, "subtype", "typeName", "name", "def", "behavior", "missing_ok")
+    domain, kind = find_domain(work, names_of(node["typeName"])), node["subtype"]
+
+    def now(change: Callable[[Catalog, Domain], Change]) -> None:
+        work.add(lambda catalog: change(catalog, catalog.domain(domain.id)))
+
+    if kind == "T":
+        default = None
+        if "def" in node:
+            written = Written.behind_word(work.statement, node["def"])
+            default = x.default(work.queries, written, domain.type, domain.name, _value(domain.type))
+        now(lambda catalog, domain: domains.set_default(catalog, domain, default))
+    elif kind == "C":
+        item = node["def"]["Constraint"]
+        check = _check(work, domain, item)
+        now(lambda catalog, domain: domains.add_check(catalog, domain, check,
+                                                      validates="skip_validation" not in item))
+    elif kind == "X":
+        if "missing_ok" in node and not any(check.name == node["name"] for check in domain.checks):
+            work.notice(f'constraint "{node["name"]}" of domain "{domain.name}" does not exist, skipping')
+        else:
+            now(lambda catalog, domain: domains.drop_check(catalog, domain, node["name"]))
+    elif kind == "V":
+        now(lambda catalog, domain: domains.validate(catalog, domain, node["name"]))
+    else:
+        raise FeatureNotSupported("ALTER DOMAIN ... SET NOT NULL and DROP NOT NULL are not supported; alter the "
+                                  "columns")
+
+
+def rename_domain(work: Work, path: list[str], name: str) -> None:
+    domain = find_domain(work, path)
+    work.add(lambda catalog: Change(catalog.with_object(
+        replace(catalog.domain(domain.id), name=catalog_names.checked(name)))))
+
+
+def drop_domains(work: Work, paths: list[list[str]], if_exists: bool, cascade: bool) -> None:
+    for path in paths:
+        if if_exists and not (work.names.has_schema(path) and work.names.domain(path)):
+            work.notice(f'type "{".".join(path)}" does not exist, skipping')
+            continue
+        domain = find_domain(work, path)
+
+        def apply(catalog: Catalog, domain: Domain = domain) -> Change:
+            return domains.drop_domain(catalog, domain, cascade)
+
+        work.add(apply)
+
+
+def find_domain(work: Work, path: list[str]) -> Domain:
+    """UndefinedObject, UndefinedSchema."""
+    domain = work.names.domain(path)
+    if domain is None:
+        raise UndefinedObject(f'type "{".".join(path)}" does not exist')
+    return domain

@@ -1,0 +1,175 @@
+"""Expressions in definitions: bound over the columns of one table, checked against the rules of their clause, stored.
+
+    DEFAULT                 no column                   evaluated for each row that is written
+    CHECK                   no subquery
+    GENERATED ... STORED    no subquery, immutable      stored, so that it must always be the same for the same row
+    index, partial index    no subquery, immutable
+"""
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.catalog.dependencies import columns_of
+from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, Column, Function, StoredExpression, Table
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import FeatureNotSupported, InvalidObjectDefinition
+from phantomdb.core.query.functions.registry import Volatility, overloads, resolve
+from phantomdb.core.query.planning.facts import ROUTINE, facts
+from phantomdb.core.query.planning.rewrite import transform, walk
+from phantomdb.core.query.rows.evaluate import compile_expression, is_immutable_cast
+from phantomdb.core.values import ANY, Kind, Type, Value
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.clauses import Clause
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.scope import Relation, Scope
+from phantomdb.frontends.sql.routines.inlining import inlined
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.definitions.nodes import Written
+
+DEFAULT = Clause("DEFAULT expressions", subqueries=False)
+CHECK = Clause("check constraints", subqueries=False)
+GENERATED = Clause("column generation expressions", subqueries=False)
+INDEX = Clause("index expressions", subqueries=False)
+USING = Clause("USING of ALTER COLUMN TYPE", subqueries=False)
+PREDICATE = Clause("index predicates", subqueries=False)
+WHEN = Clause("trigger WHEN conditions", subqueries=False)
+_IMMUTABLE = {GENERATED: "generation expression is not immutable",
+              INDEX: "functions in index expression must be marked IMMUTABLE",
+              PREDICATE: "functions in index predicate must be marked IMMUTABLE"}
+# What PostgreSQL takes for STABLE, since settings and the names of things decide there. Here they give the same always,
+# so a generated column may have them; an index over them is refused, as its schema would be there.
+_STABLE_THERE = frozenset({
+    "to_char", "to_date", "to_number", "to_timestamp", "concat", "concat_ws", "format", "array_to_string",
+    "quote_nullable", "to_json", "to_jsonb", "row_to_json", "array_to_json", "json_build_array", "json_build_object",
+    "jsonb_build_array", "jsonb_build_object", "convert", "convert_from", "convert_to", "pg_typeof"})
+_WRITTEN_BY_SETTINGS = frozenset({Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.ARRAY})
+
+
+class Columns:
+    """The names that an expression in a definition may use: the stored columns of its table, numbered by their ids."""
+
+    def __init__(self, name: str, columns: Iterable[plan.Column], is_flexible: bool = False) -> None:
+        listed = list(columns)
+        relation = Relation(name, [(column.name, column) for column in listed],
+                            sources={column.id: column.id for column in listed})
+        document = next((column for column in listed if column.name == FLEXIBLE_FIELDS), None) if is_flexible else None
+        if document is not None:
+            relation.document, relation.field = document, partial(plan.Field, ANY, document)
+        self.scope = Scope([relation])
+
+    @classmethod
+    def of(cls, table: Table) -> Columns:
+        return cls(table.name, map(plan_column, table.columns), table.is_flexible)
+
+
+def plan_column(column: Column) -> plan.Column:
+    return plan.Column(column.type, column.id, column.name)
+
+
+def default(queries: BaseQueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
+    """DEFAULT of column `name`. FeatureNotSupported, DatatypeMismatch, and all that binding raises."""
+    bound = _bound(queries, written, columns, DEFAULT)
+    if columns_of(_stored(queries, bound, written, DEFAULT)):
+        raise FeatureNotSupported("cannot use column reference in DEFAULT expression", position=written.position,
+                                  column=name)
+    return _stored(queries, queries.builder.assign(bound, type_, name, written.position), written, DEFAULT)
+
+
+def generated(queries: BaseQueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
+    """GENERATED ALWAYS AS (...) STORED. FeatureNotSupported, InvalidDefinition, DatatypeMismatch."""
+    bound = queries.builder.assign(_bound(queries, written, columns, GENERATED), type_, name, written.position)
+    return _stored(queries, bound, written, GENERATED)
+
+
+def condition(queries: BaseQueryBinder, written: Written, columns: Columns, clause: Clause) -> StoredExpression:
+    """CHECK (...), or WHERE of an index. FeatureNotSupported, InvalidDefinition, DatatypeMismatch."""
+    word = "CHECK" if clause is CHECK else "WHEN" if clause is WHEN else "WHERE"
+    bound = queries.builder.condition(_bound(queries, written, columns, clause), word, written.position)
+    return _stored(queries, bound, written, clause)
+
+
+def indexed(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
+    """An expression of an index. FeatureNotSupported, InvalidDefinition."""
+    bound = queries.builder.settle(_bound(queries, written, columns, INDEX))
+    return _stored(queries, bound, written, INDEX)
+
+
+def converted(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
+    """USING of ALTER COLUMN TYPE. FeatureNotSupported, and all that binding raises."""
+    bound = queries.builder.settle(_bound(queries, written, columns, USING))
+    return _stored(queries, bound, written, USING)
+
+
+def constant(expression: StoredExpression) -> tuple[Value, bool]:
+    """(value of a default, True), or (None, False) if each row gets its own. Raises the errors of its evaluation."""
+    if volatility(expression.bound) is Volatility.VOLATILE:
+        return None, False
+    return evaluated(expression), True
+
+
+def evaluated(expression: StoredExpression) -> Value:
+    """The value of an expression without columns."""
+    value: Value = compile_expression(expression.bound, {}, EvaluationContext())(())
+    return value
+
+
+def volatility(expression: plan.Expression) -> Volatility:
+    """The highest volatility of all functions and conversions in it."""
+    volatilities = {_volatility(part) for part in walk(expression)}
+    return next(item for item in (Volatility.VOLATILE, Volatility.STABLE, Volatility.IMMUTABLE)
+                if item in volatilities or item is Volatility.IMMUTABLE)
+
+
+def _volatility(part: object) -> Volatility:
+    if isinstance(part, plan.Cast):
+        same_always = is_immutable_cast(part.argument.type, part.type)
+        return Volatility.IMMUTABLE if same_always else Volatility.STABLE
+    if not isinstance(part, plan.Call) or not overloads(part.name):  # AND, IS NULL, IN: no functions
+        return Volatility.IMMUTABLE
+    if plan.called_routine(part) is not None:
+        return Volatility.VOLATILE if part.arguments[1] == plan.TRUE else Volatility.STABLE
+    return resolve(part.name, [argument.type for argument in part.arguments]).overload.volatility
+
+
+def _is_stable_there(part: object) -> bool:
+    if isinstance(part, plan.Cast):
+        return part.type.kind is Kind.TEXT and part.argument.type.kind in _WRITTEN_BY_SETTINGS
+    if not isinstance(part, plan.Call):
+        return False
+    return part.name in _STABLE_THERE or (part.name == "||" and part.type.kind is Kind.TEXT and any(
+        argument.type.kind in _WRITTEN_BY_SETTINGS for argument in part.arguments))
+
+
+def _bound(queries: BaseQueryBinder, written: Written, columns: Columns, clause: Clause) -> plan.Expression:
+    return ExpressionBinder(queries, columns.scope, clause).bind(written.node)
+
+
+def _stored(queries: BaseQueryBinder, bound: plan.Expression, written: Written, clause: Clause) -> StoredExpression:
+    if any(isinstance(item, plan.Subquery) for item in walk(bound)):
+        raise FeatureNotSupported(f"cannot use subquery in {clause.name}", position=written.position)
+    stored = StoredExpression(written.text, bound)
+    if facts(bound).traits & ROUTINE:
+        stored = StoredExpression(written.text, inlined(queries, bound), bound)
+    if clause in _IMMUTABLE and not _is_immutable(queries, bound, clause):
+        raise InvalidObjectDefinition(_IMMUTABLE[clause], position=written.position)
+    return stored
+
+
+def _is_immutable(queries: BaseQueryBinder, bound: plan.Expression, clause: Clause) -> bool:
+    """A function that says IMMUTABLE is taken at its word. Any other must be inlined, and its body counts."""
+    def trusted(part: object) -> object:
+        function = queries.names.catalog.get(plan.called_routine(part) or 0)
+        if isinstance(part, plan.Call) and isinstance(function, Function) and function.volatility == "immutable":
+            others.extend(part.arguments[3:])
+            return plan.Column(part.type, 0)
+        return part
+
+    others: list[plan.Expression] = []
+    whole = transform(bound, trusted)
+    parts = list(walk(transform(inlined(queries, (whole, *others)), trusted)))
+    return all(_volatility(part) is Volatility.IMMUTABLE for part in parts) and (
+        clause is GENERATED or not any(map(_is_stable_there, parts)))

@@ -1,0 +1,109 @@
+"""ALTER COLUMN of columns that fill themselves: ADD, SET and DROP IDENTITY, DROP EXPRESSION, DEFAULT nextval()."""
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import alteration
+from phantomdb.core.catalog import definition as d
+from phantomdb.core.catalog.catalog import Catalog, relation_named
+from phantomdb.core.catalog.objects import Column, Sequence
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query import plan
+from phantomdb.core.values import Kind
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.definitions.columns import IDENTITIES
+from phantomdb.frontends.sql.definitions.nodes import column_of
+from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
+from phantomdb.frontends.sql.definitions.steps import Restart, Work
+from phantomdb.frontends.sql.syntax.parse import Node
+
+_Apply = Callable[[Catalog], Change]
+
+
+def add_identity(work: Work, table: int, command: Node) -> _Apply:
+    node = command["def"]["Constraint"]
+    schema = work.names.catalog.schema_by_id(work.names.catalog.table(table).schema).name
+    sequence = d.SequenceDefinition(**sequence_options(node.get("options", ()), schema=schema).values)
+    return lambda catalog: Change(alteration.add_identity(
+        catalog, table, command["name"], IDENTITIES[node["generated_when"]], sequence))
+
+
+def set_identity(_work: Work, table: int, command: Node) -> _Apply:
+    """SET GENERATED, and options of the sequence. RESTART is a step of its own: restarts()."""
+    when, chosen = _identity_options(command)
+
+    def apply(catalog: Catalog) -> Change:
+        column = alteration.identity_column(catalog, table, command["name"])
+        if when:
+            catalog = alteration.set_column(catalog, table, replace(column, identity=when))
+        return Change(altered(catalog, column.sequence or 0, chosen))
+
+    return apply
+
+
+def _identity_options(command: Node) -> tuple[str, SequenceOptions]:
+    """("always", "by default" or "", the sequence's)."""
+    items = command["def"]["List"]["items"]
+    when = next((chr(item["DefElem"]["arg"]["Integer"]["ival"]) for item in items
+                 if item["DefElem"]["defname"] == "generated"), "")
+    return IDENTITIES.get(when, ""), sequence_options(
+        [item for item in items if item["DefElem"]["defname"] != "generated"], of_sequence=True)
+
+
+def restarts(work: Work, table: int, commands: list[Node]) -> list[Restart]:
+    """The steps of RESTART, for columns that were identity columns before the statement."""
+    steps = []
+    for command in commands:
+        if command["subtype"] == "AT_SetIdentity" and (chosen := _identity_options(command)[1]).is_restarted:
+            column = alteration.identity_column(work.names.catalog, table, command["name"])
+            steps.append(Restart(column.sequence or 0, chosen.restart))
+    return steps
+
+
+def drop_filling(work: Work, table: int, command: Node) -> _Apply:
+    """DROP IDENTITY and DROP EXPRESSION: the rows keep their values."""
+    is_identity = command["subtype"] == "AT_DropIdentity"
+
+    def is_filled(column: Column) -> bool:
+        return bool(column.identity) if is_identity else column.generated is not None
+
+    def apply(catalog: Catalog) -> Change:
+        of = catalog.table(table)
+        if "missing_ok" in command and not is_filled(column_of(of, command["name"])):
+            kind = "an identity column" if is_identity else "a stored generated column"
+            work.notice(f'column "{command["name"]}" of relation "{of.name}" is not {kind}, skipping')
+            return Change(catalog)
+        drop = alteration.drop_identity if is_identity else alteration.drop_expression
+        return drop(catalog, table, command["name"])
+
+    return apply
+
+
+def with_sequences(names: Names, table: int, change: Change) -> Change:
+    """DEFAULT nextval('name') ties a column to the sequence as serial does: the sequence may be renamed, and DROP
+    SEQUENCE knows which column uses it."""
+    of = change.catalog.table(table)
+    if all(column.default is None for column in of.columns):
+        return change
+    names = Names(change.catalog, names.database.name, names.search_path)
+    columns = tuple([column if (sequence := _sequence_of(names, column)) is None
+                     else replace(column, default=None, sequence=sequence) for column in of.columns])
+    return change if columns == of.columns else change._replace(
+        catalog=change.catalog.with_object(replace(of, columns=columns)))
+
+
+def _sequence_of(names: Names, column: Column) -> int | None:
+    if column.default is None or column.type.kind is not Kind.INT:
+        return None
+    value = column.default.bound
+    call = value.argument if isinstance(value, plan.Cast) else value
+    if not isinstance(call, plan.Call) or call.name != "nextval":
+        return None
+    named = call.arguments[0]
+    if isinstance(named, plan.Call) and named.name == "regclass":
+        named = named.arguments[0]
+    if not isinstance(named, plan.Literal):
+        return None
+    relation = relation_named(names.catalog, names.database.id, names.search_path, str(named.value))
+    return relation.id if isinstance(relation, Sequence) else None

@@ -1,0 +1,173 @@
+"""CREATE INDEX.
+
+    CREATE [UNIQUE] INDEX [CONCURRENTLY] [[IF NOT EXISTS] name] ON table [USING method] (part, ...)
+        [INCLUDE (column, ...)] [NULLS [NOT] DISTINCT] [WITH (option, ...)] [WHERE condition]
+
+    part     column   (expression)   function(...)   column.field   [COLLATE "C"] [ASC | DESC] [NULLS FIRST | LAST]
+    option   expire_after = '1 hour'    a row expires that long after the time in the column
+             multi_key                  an array has an entry for each of its elements
+
+    ALTER INDEX name SET (expire_after = '1 day')     RESET (expire_after)     RENAME TO new_name
+
+Dots lead to a field: column.field in a JSON column, field.field in a collection. As in documents, an array on the way
+stands for each object in it; `(doc -> 'a' -> 'b')` and `(doc ->> 'a')` are ordinary expressions, which do not look into
+arrays. CONCURRENTLY has no effect, since building an index never blocks writers. INCLUDE is kept in the definition and
+has no other effect: queries read the other columns from the row.
+
+Schemas for PostgreSQL run: every index is ordered, whatever its method and operator classes. With gin and gist an array
+has an entry for each element. In whole documents and texts these methods find parts, which an ordered index cannot:
+such an index exists only by name, with WHERE false. """
+from __future__ import annotations
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import names
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.constraints import IndexDefinition, columns_named, create_index
+from phantomdb.core.catalog.definition import FLEXIBLE_FIELDS
+from phantomdb.core.catalog.objects import IndexColumn, StoredExpression, Table
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import (
+    FeatureNotSupported,
+    QueryError,
+    UndefinedColumn,
+    UndefinedObject,
+    WrongObjectType,
+)
+from phantomdb.core.query.values.intervals import read_interval
+from phantomdb.core.query.values.ordering import interval_key
+from phantomdb.core.values import Kind, Type
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.columns import check_collation
+from phantomdb.frontends.sql.definitions.nodes import (
+    QualifiedName,
+    Written,
+    only,
+    option_flag,
+    option_text,
+    options,
+    pass_over,
+)
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+
+_METHODS = {"btree", "hash", "gin", "gist", "brin", "spgist"}
+_OF_PARTS = {"gin", "gist"}
+
+
+def bind_create_index(work: Work, node: Node) -> None:
+    """IndexStmt."""
+    only(work, node, "idxname", "relation", "accessMethod", "indexParams", "indexIncludingParams", "options",
+         "whereClause", "unique", "concurrent", "if_not_exists", "nulls_not_distinct")
+    name, target, method = node.get("idxname", ""), QualifiedName.of(node["relation"]), node["accessMethod"]
+    table = work.names.table(target.name, target.schema, target.position)
+    if method in ("hnsw", "ivfflat"):
+        raise FeatureNotSupported(f'access method "{method}": vectors are not supported')
+    if method not in _METHODS:
+        raise UndefinedObject(f'access method "{method}" does not exist')
+    is_unique = "unique" in node
+    is_multi_key, ttl_s = _options(work, node.get("options", []))
+    if node.get("if_not_exists") and work.names.catalog.is_taken(table.schema, name):
+        work.notice(f'relation "{name}" already exists, skipping')
+        return
+
+    def apply(catalog: Catalog) -> Change:
+        of = catalog.table(table.id)
+        columns = x.Columns.of(of)
+        predicate = None
+        if "whereClause" in node:
+            written = Written.behind_word(work.statement, node["whereClause"])
+            predicate = x.condition(work.queries, written, columns, x.PREDICATE)
+        parts = tuple(_bind_part(work, of, columns, item["IndexElem"], index == 0)
+                      for index, item in enumerate(node["indexParams"]))
+        included = tuple(item["IndexElem"]["name"] for item in node.get("indexIncludingParams", ()))
+        # so that queries of documents can use it, too
+        has_entries = of.is_flexible and not is_unique and all(part.expression is None for part in parts)
+        if method in _OF_PARTS:
+            has_entries = any(_type_of(of, part).kind is Kind.ARRAY for part in parts)
+            if not has_entries:
+                predicate = StoredExpression("false", plan.FALSE)
+        if method != "btree":
+            work.notice(f"there is no access method {method} here: the index " + (
+                "has no entries; index the fields or expressions that queries search for"
+                if predicate is not None and predicate.bound == plan.FALSE else "is an ordered one"))
+        # a dump could not create the extension that such a class needs
+        is_searched = any("trgm" in part.operator_class for part in parts)
+        if is_searched:
+            parts = tuple([replace(part, operator_class="") for part in parts])
+        return create_index(catalog, of.id, IndexDefinition(
+            parts, name or _generated_name(catalog, of, parts), is_unique, "nulls_not_distinct" not in node, predicate,
+            has_entries if is_multi_key is None else is_multi_key, ttl_s,
+            tuple(column.id for column in columns_named(of, included, "index")) if included else (),
+            "btree" if is_searched else method))
+
+    work.add(apply)
+
+
+def _type_of(table: Table, part: IndexColumn) -> Type:
+    return part.expression.bound.type if part.expression else table.column_by_id(part.column or 0).type
+
+
+def _options(work: Work, items: list[Node]) -> tuple[bool | None, float | None]:
+    """(multi_key, or None: the table decides; expire_after in seconds)"""
+    settings = options(items)
+    multi_key, expire_after = settings.pop("multi_key", None), settings.pop("expire_after", None)
+    pass_over(work, settings.values())
+    return (None if multi_key is None else option_flag(multi_key),
+            None if expire_after is None else expiry(expire_after))
+
+
+def expiry(option: Node) -> float:
+    """An interval as seconds; a month is 30 days."""
+    try:
+        return interval_key(read_interval(option_text(option))) / 1e6
+    except QueryError as error:
+        error.position = option.get("location")
+        raise
+
+
+def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ...]) -> str:
+    """The name of an index over fields, made of their paths; "": core chooses one."""
+    if not any(part.path for part in parts):
+        return ""
+    plain = names.index_columns(table, parts)
+    shown = ["_".join(map(str, part.path)) if part.path and table.is_flexible else "_".join([own, *map(str, part.path)])
+             for part, own in zip(parts, plain, strict=True)]
+    return names.for_relation(catalog, table, shown, "idx")
+
+
+# -------------------------------------------------------------------- columns, fields and expressions
+
+def _bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_first: bool) -> IndexColumn:
+    only(work, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")
+    check_collation(node.get("collation", []))
+    operator_class = "".join(names_of(node.get("opclass", []))[-1:])
+    if operator_class and not operator_class.endswith("_ops"):  # all of PostgreSQL's, and of its extensions, do
+        raise UndefinedObject(f'operator class "{operator_class}" does not exist')
+    is_descending = node["ordering"] == "SORTBY_DESC"
+    nulls_first = node["nulls_ordering"] == "SORTBY_NULLS_FIRST" or (
+        is_descending and node["nulls_ordering"] == "SORTBY_NULLS_DEFAULT")
+    part = IndexColumn(is_descending=is_descending, nulls_first=nulls_first, operator_class=operator_class)
+    expression = node.get("expr", {})
+    path = [node["name"]] if "name" in node else names_of(expression.get("ColumnRef", {}).get("fields", []))
+    if "name" in node or (len(path) > 1 and (table.is_flexible or table.column(path[0]) is not None)):
+        column, rest = _field(table, path, location_of(expression))
+        return replace(part, column=column, path=rest)
+    stored = x.indexed(work.queries, Written.enclosed(work.statement, expression, is_first), columns)
+    if isinstance(stored.bound, plan.Column):
+        return replace(part, column=stored.bound.id)
+    return replace(part, expression=stored)
+
+
+def _field(table: Table, path: list[str], position: int | None) -> tuple[int, tuple[str, ...]]:
+    """(id of a column, path of the field in it). UndefinedColumn, WrongObjectType."""
+    column = table.column(path[0])
+    if column is None and table.is_flexible:
+        column, path = table.column(FLEXIBLE_FIELDS), [FLEXIBLE_FIELDS, *path]
+    if column is None:
+        raise UndefinedColumn(f'column "{path[0]}" does not exist', position=position, column=path[0],
+                              table=table.name)
+    if len(path) > 1 and column.type.kind not in (Kind.JSON, Kind.ANY):
+        raise WrongObjectType(f'column "{path[0]}" is of type {column.type}, which has no fields',
+                              position=position, column=path[0], table=table.name)
+    return column.id, tuple(path[1:])

@@ -1,0 +1,52 @@
+"""SET SCHEMA, and REINDEX."""
+from __future__ import annotations
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import definition as d
+from phantomdb.core.catalog.enumerations import replace_type
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedTable
+from phantomdb.frontends.sql.definitions.alterations import find, find_index
+from phantomdb.frontends.sql.definitions.domains import find_domain
+from phantomdb.frontends.sql.definitions.enumerations import find_any_type
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.routines.definitions import KINDS, move_function
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
+
+_MOVED = ("OBJECT_TABLE", "OBJECT_VIEW", "OBJECT_MATVIEW", "OBJECT_SEQUENCE")
+
+
+def bind_set_schema(work: Work, node: Node) -> None:
+    """AlterObjectSchemaStmt."""
+    only(work, node, "objectType", "relation", "object", "newschema", "missing_ok")
+    schema = work.names.schema(node["newschema"]).id
+    if node["newschema"] == TEMPORARY_SCHEMA:
+        raise FeatureNotSupported("cannot move objects into or out of temporary schemas")
+    if node["objectType"] == "OBJECT_TYPE":
+        type_ = find_any_type(work, names_of(node["object"]["List"]["items"]))
+        work.add(lambda catalog: replace_type(catalog, replace(type_, schema=schema)))
+    elif node["objectType"] == "OBJECT_DOMAIN":
+        domain = find_domain(work, names_of(node["object"]["List"]["items"]))
+        work.add(lambda catalog: Change(catalog.with_object(replace(catalog.domain(domain.id), schema=schema))))
+    elif node["objectType"] in KINDS:
+        move_function(work, node["object"], node["objectType"], schema=schema)
+    elif node["objectType"] not in _MOVED:
+        raise FeatureNotSupported(f"{work.definition.tag} ... SET SCHEMA is not supported")
+    elif (relation := find(work, QualifiedName.of(node["relation"]), "missing_ok" in node)) is not None:
+        work.add(lambda catalog: Change(d.move_relation(catalog, relation.id, schema)))
+
+
+def bind_reindex(work: Work, node: Node) -> None:
+    """An index is never out of step with its table."""
+    work.definition.tag = "REINDEX"
+    if node["kind"] == "REINDEX_OBJECT_INDEX":
+        name = QualifiedName.of(node["relation"])
+        try:
+            find_index(work, name, False)
+        except UndefinedObject:
+            raise UndefinedTable(f'relation "{name}" does not exist', position=name.position) from None
+    elif node["kind"] == "REINDEX_OBJECT_TABLE":
+        find(work, QualifiedName.of(node["relation"]), False)
+    work.notice("REINDEX has nothing to do: an index is never out of step with its table")

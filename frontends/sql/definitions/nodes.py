@@ -1,0 +1,238 @@
+"""Reads nodes of definitions: names of relations, options, expressions with their text.
+
+A clause that no code reads would be ignored in silence: `only` refuses it by its name in SQL.
+"""
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Collection, Iterable, Iterator
+from operator import itemgetter
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.dataclass import dataclass, replace
+from phantomdb.core.catalog.objects import Column, StoredExpression, Table
+from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
+from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of, part
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.definitions.steps import Work
+
+# Fields that the parser sets in every node, and their values if the clause was left out.
+_DEFAULTS = {
+    "location": None, "relationType": None, "inh": True, "is_local": True, "initially_valid": True, "typemod": -1,
+    "behavior": "DROP_RESTRICT", "relpersistence": "p", "defaction": "DEFELEM_UNSPEC", "oncommit": "ONCOMMIT_NOOP",
+    "onCommit": "ONCOMMIT_NOOP", "withCheckOption": "NO_CHECK_OPTION", "accessMethod": "btree"}
+_IN_SQL = {
+    "accessMethod": "USING", "authrole": "AUTHORIZATION", "compression": "COMPRESSION",
+    "fk_del_set_cols": "SET NULL or SET DEFAULT of some of the columns",
+    "indexname": "USING INDEX", "indexspace": "USING INDEX TABLESPACE", "inhRelations": "INHERITS",
+    "is_no_inherit": "NO INHERIT", "isconstraint": "CREATE CONSTRAINT TRIGGER", "ofTypename": "OF",
+    "options": "WITH (...)", "partbound": "PARTITION OF", "partspec": "PARTITION BY", "schemaElts": "an object inside",
+    "skip_validation": "NOT VALID", "storage_name": "STORAGE", "tableSpace": "TABLESPACE",
+    "tableSpaceName": "TABLESPACE", "tablespacename": "TABLESPACE", "transitionRels": "REFERENCING",
+    "withCheckOption": "WITH CHECK OPTION"}
+_STORAGE = {"accessMethod", "compression", "indexspace", "storage_name", "tableSpace", "tableSpaceName",
+            "tablespacename"}
+_STORAGE_PARAMETERS = frozenset("""
+    autosummarize buffering deduplicate_items fastupdate fillfactor gin_pending_list_limit log_autovacuum_min_duration
+    oids pages_per_range parallel_workers toast_tuple_target user_catalog_table vacuum_index_cleanup
+    vacuum_truncate""".split())
+_BRACKETS = {"(": 1, "[": 1, ")": -1, "]": -1}
+
+
+def only(work: Work, node: Node, *known: str) -> None:
+    """FeatureNotSupported: the statement has a clause other than `known`. A clause that only says how PostgreSQL stores
+    the object leaves a notice."""
+    for name, value in node.items():
+        if name in known or (name in _DEFAULTS and _DEFAULTS[name] in (None, value)):
+            continue
+        if name in _STORAGE:
+            work.notice(f"{_IN_SQL[name]} has no effect here")
+            continue
+        position = location_of(value)
+        raise FeatureNotSupported(f"{_IN_SQL.get(name, name)} is not supported",
+                                  position=node.get("location") if position is None else position)
+
+
+def pass_over(work: Work, parameters: Iterable[Node]) -> None:
+    """Ignores storage parameters, with a notice for each. InvalidParameterValue: PostgreSQL has none of that name."""
+    for option in parameters:
+        name = option["defname"]
+        if name not in _STORAGE_PARAMETERS and not name.startswith("autovacuum_"):
+            raise InvalidParameterValue(f'unrecognized parameter "{name}"', position=option.get("location"))
+        work.notice(f"{name} has no effect here")
+
+
+@dataclass(frozen=True, slots=True)
+class QualifiedName:
+    """schema.name and its location; without a schema, `schema` is ""."""
+
+    schema: str
+    name: str
+    position: int | None = None
+
+    def __str__(self) -> str:
+        return f"{self.schema}.{self.name}" if self.schema else self.name
+
+    @classmethod
+    def of(cls, relation: Node) -> QualifiedName:
+        """The name in a RangeVar. FeatureNotSupported: it names a database."""
+        parts = [relation[key] for key in ("catalogname", "schemaname", "relname") if key in relation]
+        return cls.joined(parts, relation.get("location"))
+
+    @classmethod
+    def joined(cls, parts: list[str], position: int | None = None) -> QualifiedName:
+        if len(parts) > 2:
+            raise FeatureNotSupported(f"cross-database references are not implemented: {'.'.join(parts)}",
+                                      position=position)
+        return cls(parts[0] if len(parts) > 1 else "", parts[-1], position)
+
+
+def column_of(table: Table, name: str, position: int | None = None) -> Column:
+    """UndefinedColumn."""
+    column = table.column(name)
+    if column is None:
+        raise UndefinedColumn(f'column "{name}" of relation "{table.name}" does not exist', position=position,
+                              table=table.name, column=name)
+    return column
+
+
+# -------------------------------------------------------------------- options
+
+def options(items: Iterable[Node]) -> dict[str, Node]:
+    """DefElem nodes by their names. SyntaxFailure: a name occurs twice."""
+    by_name: dict[str, Node] = {}
+    for item in items:
+        option = item["DefElem"]
+        if option["defname"] in by_name:
+            raise SyntaxFailure("conflicting or redundant options", position=option.get("location"))
+        by_name[option["defname"]] = option
+    return by_name
+
+
+def option_text(option: Node) -> str:
+    """The value of an option as text, whatever kind of constant it is; "true" without one."""
+    if "arg" not in option:
+        return "true"
+    kind, value = part(option["arg"])
+    if kind == "TypeName":                                   # a word without quotes
+        return names_of(value["names"])[-1]
+    if kind == "Boolean":
+        return "true" if value.get("boolval") else "false"
+    return str(value.get("ival", 0)) if kind == "Integer" else str(value.get("sval") or value.get("fval") or "")
+
+
+def option_integer(option: Node) -> int:
+    """SyntaxFailure: the value is not an integer."""
+    text = option_text(option)
+    try:
+        return int(text)
+    except ValueError:
+        raise SyntaxFailure(f"{option['defname']} requires an integer value", position=option.get("location")) from None
+
+
+def option_flag(option: Node) -> bool:
+    """InvalidParameterValue: the value is neither true nor false."""
+    text = option_text(option).lower()
+    if text not in ("true", "on", "1", "false", "off", "0"):
+        raise InvalidParameterValue(f'{option["defname"]} requires a Boolean value, not "{text}"',
+                                    position=option.get("location"))
+    return text in ("true", "on", "1")
+
+
+# -------------------------------------------------------------------- expressions
+
+@dataclass(frozen=True, slots=True)
+class Written:
+    """An expression and the user's text of it."""
+
+    node: Node
+    text: str
+
+    @property
+    def position(self) -> int | None:
+        return location_of(self.node)
+
+    @classmethod
+    def behind_word(cls, statement: Statement, node: Node, stops: Collection[int] = ()) -> Written:
+        """The expression after DEFAULT, USING or WHERE; the next clause may begin at one of the locations `stops`."""
+        first = _start(statement, node)
+        return cls(node, _text(statement, first, _end(statement, first, stops)))
+
+    @classmethod
+    def enclosed(cls, statement: Statement, node: Node, is_first_of_list: bool = False) -> Written:
+        """The expression of CHECK (...) or of an index; that of an index may be a call without parentheses around
+        it."""
+        first = _start(statement, node) + is_first_of_list
+        last = _end(statement, first, is_enclosed=True)
+        is_bare = statement.tokens[first][0] != "("
+        return cls(node, _text(statement, first, last) if is_bare else _text(statement, first + 1, last - 1))
+
+    @classmethod
+    def in_parentheses_after(cls, statement: Statement, node: Node, word: str) -> Written:
+        """The expression of USING (...) or WITH CHECK (...); the word stands outside of all parentheses."""
+        depth, tokens = 0, statement.tokens
+        for index, (text, _, _) in enumerate(tokens):
+            depth += _BRACKETS.get(text, 0)
+            if not depth and text.upper() == word and tokens[index + 1][0] == "(":
+                break
+        return cls(node, _text(statement, index + 2, _end(statement, index + 1, is_enclosed=True) - 1))
+
+    @classmethod
+    def stored(cls, expression: StoredExpression) -> Written:
+        """An expression of the catalog, parsed so that it can be bound again."""
+        value = Statement(f"SELECT ({expression.text})").node["SelectStmt"]["targetList"][0]["ResTarget"]["val"]
+        return cls(value, expression.text)
+
+
+def with_renamed_column(stored: StoredExpression, old: str, new: str) -> StoredExpression:
+    """An expression over one table, after one of its columns was renamed."""
+    if not stored.text:                                      # derived from the bounds of a partition
+        return stored
+    statement = Statement(f"SELECT ({stored.text})")
+    starts = [start for _, start, _ in statement.tokens]
+    parts = []
+    for reference in _references(statement.node):
+        names = [field["String"]["sval"] for field in reference["fields"] if "String" in field]
+        if names[-1:] == [old]:                              # the last of the names and dots
+            _, start, stop = statement.tokens[bisect_left(starts, reference["location"]) + 2 * len(names) - 2]
+            parts.append((start, stop, quote_ident(new)))
+    return replace(stored, text=statement.with_replaced(parts).removeprefix("SELECT (")[:-1])
+
+
+def _references(node: object) -> Iterator[Node]:
+    if isinstance(node, dict):
+        if "ColumnRef" in node:
+            yield node["ColumnRef"]
+        node = list(node.values())
+    if isinstance(node, list):
+        for item in node:
+            yield from _references(item)
+
+
+def _start(statement: Statement, node: Node) -> int:
+    """The token at which an expression begins, with all parentheses before it."""
+    tokens = statement.tokens
+    first = bisect_left(tokens, location_of(node) or 0, key=itemgetter(1))
+    while tokens[first - 1][0] == "(":
+        first -= 1
+    return first
+
+
+def _end(statement: Statement, first: int, stops: Collection[int] = (), is_enclosed: bool = False) -> int:
+    """The token after an expression. `is_enclosed`: its first closing parenthesis ends it."""
+    depth = 0
+    for index in range(first, len(statement.tokens)):
+        text, start, _ = statement.tokens[index]
+        depth += _BRACKETS.get(text, 0)
+        if depth < 0 or (depth == 0 and (text == "," or start in stops)):
+            return index
+        if is_enclosed and depth == 0 and text == ")":
+            return index + 1
+    return len(statement.tokens)
+
+
+def _text(statement: Statement, first: int, last: int) -> str:
+    """The text of the tokens from `first` to before `last`."""
+    return statement.between(statement.tokens[first][1], statement.tokens[last - 1][2])

@@ -1,0 +1,437 @@
+"""Turns CREATE, ALTER, DROP, COMMENT and TRUNCATE into steps (steps.py), and runs them.
+
+    DefinitionBinder(queries).bind(statement)  ->  Definition("CREATE TABLE", [ChangeCatalog(...)], notices)
+
+Binding a statement looks up the objects that it changes. Each step binds its expressions when it runs, with the catalog
+of that moment: ADD COLUMN a, ADD CHECK (a > 0) are two steps. IF EXISTS and IF NOT EXISTS may leave a notice instead of
+a step. Only the query of CREATE TABLE AS may have parameters.
+
+Not in PostgreSQL: CREATE COLLECTION (tables.py), fields and options of an index (indexes.py).
+"""
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
+from importlib import import_module
+from itertools import filterfalse, islice
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.catalog import constraints
+from phantomdb.core.catalog import definition as d
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import drop_relations, tables_of
+from phantomdb.core.catalog.functions import drop_composite, drop_with_rows, user_of_temporary
+from phantomdb.core.catalog.names import MAX_NAME_BYTES
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Sequence, Table, View
+from phantomdb.core.catalog.partitions.definition import emptied
+from phantomdb.core.catalog.partitions.tree import partition_of
+from phantomdb.core.catalog.system.extensions import EXTENSIONS
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.errors import (
+    DependentObjects,
+    FeatureNotSupported,
+    SyntaxFailure,
+    UndefinedParameter,
+    UndefinedSchema,
+    WrongObjectType,
+)
+from phantomdb.core.query.notices import Notice
+from phantomdb.core.query.result import Result
+from phantomdb.core.roles import Role
+from phantomdb.core.tables.row_triggers import fire_for_truncate
+from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.values import BIGINT
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.binding.collections import CollectionFields
+from phantomdb.frontends.sql.binding.names import Names, require_populated
+from phantomdb.frontends.sql.binding.queries import QueryBinder
+from phantomdb.frontends.sql.binding.scope import Variables
+from phantomdb.frontends.sql.definitions.alterations import (
+    bind_alter_sequence,
+    bind_alter_table,
+    bind_rename,
+    find,
+    find_index,
+    sequence_owner,
+)
+from phantomdb.frontends.sql.definitions.comments import bind_comment
+from phantomdb.frontends.sql.definitions.composites import bind_create_composite
+from phantomdb.frontends.sql.definitions.domains import (
+    bind_alter_domain,
+    bind_create_domain,
+    drop_domains,
+    find_domain,
+)
+from phantomdb.frontends.sql.definitions.enumerations import bind_add_value, bind_create_type, drop_types, find_any_type
+from phantomdb.frontends.sql.definitions.indexes import bind_create_index
+from phantomdb.frontends.sql.definitions.materialized import bind_create_materialized, bind_refresh
+from phantomdb.frontends.sql.definitions.moves import bind_reindex, bind_set_schema
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
+from phantomdb.frontends.sql.definitions.sequences import sequence_options
+from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Clear, Definition, Fill, Fire, Restart, Work
+from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_create_table, bind_select_into, free_name
+from phantomdb.frontends.sql.definitions.views import bind_create_view
+from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
+from phantomdb.frontends.sql.partitions import statements as partitions
+from phantomdb.frontends.sql.routines.definitions import (
+    KINDS,
+    bind_alter_function,
+    bind_create_function,
+    drop_functions,
+    existing_function,
+)
+from phantomdb.frontends.sql.routines.triggers import bind_create_trigger, drop_triggers
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of, part, text_of
+
+_RELATIONS: dict[str, type[Table] | type[View] | type[Sequence]] = {
+    "OBJECT_TABLE": Table, "OBJECT_VIEW": View, "OBJECT_SEQUENCE": Sequence, "OBJECT_MATVIEW": Table}
+# The values of options of CREATE DATABASE that say what holds anyway.
+_AS_ALL_DATABASES = {"encoding": ("utf8", "utf-8", "unicode"), "template": ("template0", "template1")}
+_ACCESS = {
+    "CreateRoleStmt": "roles.bind_create_role", "AlterRoleStmt": "roles.bind_alter_role",
+    "AlterRoleSetStmt": "roles.bind_role_setting", "DropRoleStmt": "roles.bind_drop_role",
+    "RenameStmt OBJECT_ROLE": "roles.bind_rename_role", "GrantRoleStmt": "roles.bind_grant_role",
+    "DropOwnedStmt": "roles.bind_drop_owned", "ReassignOwnedStmt": "roles.bind_reassign_owned",
+    "GrantStmt": "grants.bind_grant", "AlterDefaultPrivilegesStmt": "grants.bind_default_privileges",
+    "CreatePolicyStmt": "policies.bind_create_policy", "AlterPolicyStmt": "policies.bind_alter_policy",
+    "RenameStmt OBJECT_POLICY": "policies.bind_rename_policy", "DropStmt OBJECT_POLICY": "policies.bind_drop_policy"}
+# Words between CREATE and what is created.
+_BETWEEN = {"OR", "REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "UNIQUE", "RECURSIVE"}
+
+
+def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
+        variables: Callable[[Builder], Variables] | None = None) -> Result:
+    """Binds a definition, and runs all its steps in one transaction. `variables`: of the routine that it is part of."""
+    mismatches: Counter[tuple[str, ...]] = Counter()
+    types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
+
+    def work(rows: RowTransaction) -> Result:
+        if isinstance(sql.session.role, str) and statement.kind != "TruncateStmt":
+            sql.session.require(Role.WRITER, "change definitions")
+        fields = CollectionFields(partial(sql.session.engine.fields.of, rows=rows), statement.kind == "ViewStmt")
+        builder = Builder(() if variables else parameter_types(statement.parameters, types, passed_names))
+        builder.mismatches = mismatches
+        names = Names(rows.catalog, sql.session.name, sql.session.search_path, fields)
+        queries = QueryBinder(builder, names, statement.as_of)
+        queries.asks_system_columns = "tableoid" in statement.text.lower()
+        queries.configuration, queries.variables = sql.configuration, variables and variables(builder)
+        if statement.kind == "CreateTableAsStmt":
+            queries.past = sql.names_then(sql.past_catalogs(statement, parameters), fields)
+        definition = DefinitionBinder(queries).bind(statement)
+        queries.require_moments_used()
+        created, count, before = 0, -1, rows.catalog
+        while definition.steps:
+            match step := definition.steps.pop(0):           # steps refer to their definition: no cycle may remain
+                case ChangeCatalog():
+                    created = sql.session.define(rows, partial(_followed, sql, statement, step.apply)).created
+                case Fill():
+                    insert = step.insert(rows.catalog, created)
+                    require_populated(rows.catalog, tables_of(plan.Query(insert.source, (), ())))
+                    values = queries.variables.values() if queries.variables else parameter_values(
+                        statement.parameters, parameters)
+                    count = sql.session.executor.execute(insert, rows, values, "").row_count
+                case Clear():
+                    for table in step.tables:
+                        rows.clear(rows.layout(table))
+                case Fire():
+                    for table in step.tables:
+                        fire_for_truncate(rows.catalog.table(table), rows.routines, is_after=step.is_after)
+                case Restart():
+                    sql.session.require(Role.WRITER, "restart sequences")
+                    sequence = rows.catalog.sequence(step.sequence)
+                    rows.sequences.set(sequence, sequence.start if step.value is None else step.value, False)
+        if sql.session.settings.get("client_min_messages", "").startswith("debug"):
+            sql.notices += _implicit(definition.tag, before, rows.catalog)
+        sql.notices += definition.notices
+        return Result(tag=definition.tag, row_count=count)
+
+    while True:
+        try:
+            return sql.session.run(work)
+        except FieldMismatch as error:                       # in CREATE TABLE AS
+            mismatches[error.label] += 1
+
+
+def _followed(sql: BaseSqlSession, statement: Statement, apply: Callable[[Catalog], Change], catalog: Catalog
+              ) -> Change:
+    """A step, with what follows from it for partitions and for the texts of views."""
+    change = partitions.in_step(catalog, apply(catalog))
+    _check_temporary(sql, catalog, change.catalog)
+    if statement.kind in ("RenameStmt", "AlterObjectSchemaStmt"):
+        from phantomdb.frontends.sql.stored_texts import with_new_names
+        return change._replace(catalog=with_new_names(catalog, change.catalog))
+    return change
+
+
+def _check_temporary(sql: BaseSqlSession, before: Catalog, after: Catalog) -> None:
+    """Only the admin defines temporary functions, too: a trigger could run them with the rights of a definer."""
+    database = after.database(sql.session.name)
+    schema = None if database is None else after.schema(database.id, TEMPORARY_SCHEMA)
+    if schema is None or not (functions := after.functions(schema.id)):
+        return
+    if any(before.get(function.id) != function for function in functions):
+        sql.session.require(Role.ADMIN, "define functions")
+    if (user := user_of_temporary(after, schema.id)) is not None:
+        raise FeatureNotSupported(f"{user} is not temporary, so it cannot use a temporary function")
+
+
+def _implicit(tag: str, before: Catalog, after: Catalog) -> Iterator[Notice]:
+    """Tells of the sequences and indexes that a statement has made for columns and constraints."""
+    for number in sorted(after.objects.differences(before.objects)) if tag.endswith(" TABLE") else ():
+        item, old = after.get(number), before.get(number)
+        if isinstance(item, Sequence) and old is None and item.owner is not None:
+            table = after.table(item.owner[0])
+            yield Notice(f'{tag} will create implicit sequence "{item.name}" for serial column '
+                         f'"{table.name}.{table.column_by_id(item.owner[1]).name}"', "DEBUG")
+        elif isinstance(item, Table):
+            known = {index.id for index in old.indexes} if isinstance(old, Table) else ()
+            yield from (Notice(f'{tag} / UNIQUE will create implicit index "{index.name}" for table "{item.name}"',
+                               "DEBUG") for index in item.indexes if index.is_constraint and index.id not in known)
+
+
+class DefinitionBinder:
+    """Binds definitions in the names of `queries`."""
+
+    def __init__(self, queries: QueryBinder) -> None:
+        self.queries = queries
+
+    def bind(self, statement: Statement) -> Definition:
+        """Raises SyntaxFailure, FeatureNotSupported and the errors of unknown names. The steps raise what is wrong with
+        the definition itself."""
+        kind, node = part(statement.node)
+        word = next(filterfalse(_BETWEEN.__contains__, map(str.upper, islice(statement.words(), 1, None))), "")
+        tag = f"{statement.word} {'COLLECTION' if statement.is_collection else word}"
+        bind = _of_access(node.get("removeType") or node.get("renameType"), kind) or _BINDERS.get(kind)
+        if bind is None:
+            raise FeatureNotSupported(f"{tag} is not supported")
+        if statement.parameters and kind not in ("CreateTableAsStmt", "SelectStmt"):
+            raise UndefinedParameter("a definition takes no parameters; write the value into the text")
+        work = Work(self.queries, statement, tag)
+        for text in statement.words(MAX_NAME_BYTES):         # the parser truncates them, as in every statement
+            if len(name := text.strip('"').encode()) > MAX_NAME_BYTES:
+                work.notice(f'identifier "{name.decode()}" will be truncated to '
+                            f'"{name[:MAX_NAME_BYTES].decode(errors="ignore")}"')
+        partitions.bind_for_partition(work, bind)
+        return work.definition
+
+
+def _of_access(what: str | None, kind: str) -> Callable[[Work, Node], None] | None:
+    """The binder of a statement about roles, grants or policies. `what`: the kind of object of DROP or RENAME."""
+    module, _, name = _ACCESS.get(kind if what is None else f"{kind} {what}", "").partition(".")
+    return getattr(import_module(f"phantomdb.frontends.sql.access.{module}"), name) if module else None
+
+
+# -------------------------------------------------------------------- schemas, databases, sequences
+
+def _create_schema(work: Work, node: Node) -> None:
+    only(work, node, "schemaname", "if_not_exists")
+    name, database = node["schemaname"], work.names.database.id
+    if node.get("if_not_exists") and work.names.catalog.schema(database, name) is not None:
+        work.notice(f'schema "{name}" already exists, skipping')
+    else:
+        work.add(lambda catalog: d.create_schema(catalog, database, name))
+
+
+def _create_extension(work: Work, node: Node) -> None:
+    """The functions of these extensions are built in."""
+    if node["extname"] not in EXTENSIONS:
+        raise FeatureNotSupported(f'extension "{node["extname"]}" is not available', position=None)
+    work.notice(f'extension "{node["extname"]}" has no effect here: its functions are built in')
+    _list_extensions(work, {*work.names.database.extensions, node["extname"]} - {"plpgsql"})
+
+
+def _list_extensions(work: Work, names: set[str]) -> None:
+    """Sets those that pg_extension and dumps name."""
+    database = replace(work.names.database, extensions=tuple(sorted(names)))
+    if database != work.names.database:
+        work.add(lambda catalog: Change(catalog.with_object(database)))
+
+
+def _create_database(work: Work, node: Node) -> None:
+    name, chosen = node["dbname"], options(node.get("options", ()))
+    for word, option in chosen.items():
+        if word in ("owner", "lc_collate", "lc_ctype", "locale", "locale_provider", "tablespace", "connection_limit"):
+            work.notice(f"{word.upper()} has no effect here")
+        elif word != "if_not_exists" and option_text(option).lower() not in _AS_ALL_DATABASES.get(word, ()):
+            raise FeatureNotSupported(f"{word.upper()} of CREATE DATABASE is not supported")
+    if "if_not_exists" in chosen and work.names.catalog.database(name) is not None:
+        work.notice(f'database "{name}" already exists, skipping')
+    else:
+        work.add(lambda catalog: d.create_database(catalog, name))
+
+
+def _create_sequence(work: Work, node: Node) -> None:
+    only(work, node, "sequence", "options", "if_not_exists")
+    chosen = sequence_options(node.get("options", ()), of_sequence=True)
+    if chosen.is_restarted:
+        raise SyntaxFailure("RESTART is for ALTER SEQUENCE")
+    if (target := free_name(work, node["sequence"], node)) is not None:
+        schema, name = target
+        work.add(lambda catalog: d.create_sequence(
+            catalog, schema, d.SequenceDefinition(name, **chosen.values), chosen.type or BIGINT,
+            sequence_owner(work, catalog, chosen.owner or [])))
+
+
+def _alter_owner(work: Work, node: Node) -> None:
+    """OWNER TO of a database, schema, type, function or domain; for relations it is an action of ALTER TABLE. It has no
+    effect, since the admin owns all objects."""
+    if node["objectType"] == "OBJECT_SCHEMA":
+        work.names.schema(text_of(node["object"]))
+    elif node["objectType"] == "OBJECT_TYPE":
+        find_any_type(work, names_of(node["object"]["List"]["items"]))
+    elif node["objectType"] in KINDS:
+        existing_function(work, node["object"]["ObjectWithArgs"], node["objectType"])
+    elif node["objectType"] == "OBJECT_DOMAIN":
+        find_domain(work, names_of(node["object"]["List"]["items"]))
+    elif node["objectType"] == "OBJECT_DATABASE":
+        if work.names.catalog.database(name := text_of(node["object"])) is None:
+            raise UndefinedSchema(f'database "{name}" does not exist')
+    else:
+        raise FeatureNotSupported(f"{work.definition.tag} ... OWNER TO is not supported")
+    work.notice("OWNER TO has no effect here")
+
+
+# -------------------------------------------------------------------- DROP
+
+def _drop(work: Work, node: Node) -> None:
+    only(work, node, "objects", "removeType", "behavior", "missing_ok", "concurrent")
+    kind, if_exists, cascade = node["removeType"], "missing_ok" in node, node["behavior"] == "DROP_CASCADE"
+    word = work.definition.tag.removeprefix("DROP ").lower().replace("materialized", "materialized view")
+    if kind == "OBJECT_SCHEMA":
+        for schema in names_of(node["objects"]):
+            _drop_schema(work, schema, if_exists, cascade)
+        return
+    if kind == "OBJECT_TYPE":
+        drop_types(work, [names_of(item["TypeName"]["names"]) for item in node["objects"]], if_exists, cascade)
+        return
+    if kind == "OBJECT_EXTENSION":
+        work.notice("DROP EXTENSION has no effect here: the functions of extensions are built in")
+        _list_extensions(work, set(work.names.database.extensions) - set(names_of(node["objects"])))
+        return
+    if kind == "OBJECT_DOMAIN":
+        drop_domains(work, [names_of(item["TypeName"]["names"]) for item in node["objects"]], if_exists, cascade)
+        return
+    if kind == "OBJECT_TRIGGER":
+        drop_triggers(work, [names_of(item["List"]["items"]) for item in node["objects"]], if_exists)
+        return
+    if kind in KINDS:
+        drop_functions(work, node["objects"], kind, if_exists, cascade)
+        return
+    if kind != "OBJECT_INDEX" and kind not in _RELATIONS:
+        raise FeatureNotSupported(f"{work.definition.tag} is not supported")
+    names = [QualifiedName.joined(names_of(item["List"]["items"])) for item in node["objects"]]
+    if kind == "OBJECT_INDEX":
+        for name in names:
+            if (table := find_index(work, name, if_exists)) is not None:
+                work.add(partial(constraints.drop_index, table=table.id, name=name.name, cascade=cascade))
+        return
+    ids = []
+    for name in names:
+        relation = find(work, name, if_exists, word)
+        if relation is None:
+            continue
+        if partition_of(work.names.catalog, relation.id) is not None:
+            if kind != "OBJECT_TABLE":
+                raise WrongObjectType(f'"{name.name}" is not a {word}', table=name.name)
+            partitions.drop_partition(work, relation.id, cascade)
+            continue
+        is_strict = isinstance(relation, Table) and not relation.is_flexible
+        is_materialized = isinstance(relation, Table) and relation.materialized is not None
+        if not isinstance(relation, _RELATIONS[kind]) or (work.statement.is_collection and is_strict) or (
+                is_materialized is not (kind == "OBJECT_MATVIEW")):
+            raise WrongObjectType(f'"{name.name}" is not a {word}', table=name.name)
+        ids.append(relation.id)
+    if ids:
+        work.add(lambda catalog: drop_relations(catalog, ids, cascade))
+    if ids and cascade:
+        work.add(partial(drop_with_rows, before=work.names.catalog))
+
+
+def _drop_schema(work: Work, name: str, if_exists: bool, cascade: bool) -> None:
+    schema = work.names.catalog.schema(work.names.database.id, name)
+    if schema is not None:
+        for view in work.names.catalog.views(schema.id) if cascade else ():
+            if view.partition is not None and work.names.catalog.table(view.partition.root).schema != schema.id:
+                partitions.drop_partition(work, view.id, cascade)
+        work.add(partial(d.drop_schema, schema=schema.id, cascade=cascade))
+        for composite in work.names.catalog.composites(schema.id):           # what has the type in other schemas
+            work.add(partial(drop_composite, composite=composite, cascade=True))
+    elif if_exists:
+        work.notice(f'schema "{name}" does not exist, skipping')
+    else:
+        raise UndefinedSchema(f'schema "{name}" does not exist')
+
+
+def _drop_database(work: Work, node: Node) -> None:
+    only(work, node, "dbname", "missing_ok", "options")      # FORCE is the only option, and no session is in the way
+    name = node["dbname"]
+    database = work.names.catalog.database(name)
+    if database is None:
+        if "missing_ok" not in node:
+            raise UndefinedSchema(f'database "{name}" does not exist')
+        work.notice(f'database "{name}" does not exist, skipping')
+    elif database.id == work.names.database.id:
+        raise DependentObjects("cannot drop the currently open database")
+    else:
+        work.add(partial(d.drop_database, database=database.id))
+
+
+# -------------------------------------------------------------------- TRUNCATE
+
+def _truncate(work: Work, node: Node) -> None:
+    only(work, node, "relations", "restart_seqs", "behavior")
+    work.definition.tag = "TRUNCATE TABLE"
+    names = [QualifiedName.of(item["RangeVar"]) for item in node["relations"]]
+    tables: dict[int, Table] = {}
+    for name in names:
+        number = work.names.relation(name.name, name.schema, name.position).id
+        if partition_of(work.names.catalog, number) is not None:
+            work.add(partial(emptied, number=number))
+        else:
+            tables[number] = work.names.table(name.name, name.schema, name.position)
+    waiting, catalog = list(tables.values()), work.names.catalog
+    while waiting:
+        table = waiting.pop(0)
+        for user, key in catalog.referencing(table.id):
+            if user.id in tables:
+                continue
+            if node["behavior"] != "DROP_CASCADE":
+                raise FeatureNotSupported(
+                    "cannot truncate a table referenced in a foreign key constraint", table=table.name,
+                    constraint=key.name,
+                    detail=f'table "{user.name}" references "{table.name}"; truncate it at the same time, or use '
+                           "CASCADE")
+            work.notice(f'truncate cascades to table "{user.name}"')
+            tables[user.id] = user
+            waiting.append(user)
+    work.definition.steps += [Fire(tuple(tables), is_after=False), Clear(tuple(tables))]
+    if node.get("restart_seqs"):
+        work.definition.steps += [Restart(sequence.id) for table in tables.values()
+                                  for sequence in catalog.owned_sequences(table.id)]
+    work.definition.steps.append(Fire(tuple(tables), is_after=True))
+
+
+def _create_as(work: Work, node: Node) -> None:
+    if node["objtype"] == "OBJECT_MATVIEW":
+        bind_create_materialized(work, node)
+    else:
+        bind_create_as(work, node)
+
+
+_BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
+    "CreateStmt": partial(bind_create_table, bind_partition=partitions.bind_create_partition),
+    "CreateTableAsStmt": _create_as, "SelectStmt": bind_select_into,
+    "IndexStmt": bind_create_index, "ViewStmt": bind_create_view, "CreateSeqStmt": _create_sequence,
+    "CreateSchemaStmt": _create_schema, "CreatedbStmt": _create_database, "CreateExtensionStmt": _create_extension,
+    "AlterTableStmt": bind_alter_table, "RenameStmt": bind_rename, "AlterSeqStmt": bind_alter_sequence,
+    "DropStmt": _drop, "DropdbStmt": _drop_database, "CommentStmt": bind_comment, "TruncateStmt": _truncate,
+    "CreateFunctionStmt": bind_create_function,
+    "AlterFunctionStmt": bind_alter_function, "CreateTrigStmt": bind_create_trigger,
+    "CreateDomainStmt": bind_create_domain, "AlterDomainStmt": bind_alter_domain,
+    "CreateEnumStmt": bind_create_type, "AlterEnumStmt": bind_add_value, "AlterOwnerStmt": _alter_owner,
+    "CompositeTypeStmt": bind_create_composite,
+    "RefreshMatViewStmt": bind_refresh, "AlterObjectSchemaStmt": bind_set_schema, "ReindexStmt": bind_reindex}

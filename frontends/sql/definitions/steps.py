@@ -1,0 +1,93 @@
+"""What binding a definition gives: steps that the session runs in order, in one transaction, and notices for the user.
+
+    for step in definition.steps:
+        ChangeCatalog   change = step.apply(catalog)        the catalog after the step before; then the work on rows
+        Fill            run step.insert(catalog, change.created)
+        Clear           remove all rows of the tables
+        Fire            run their triggers for TRUNCATE
+        Restart         sequences.set(sequence, value, is_called=False)
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.query import plan
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.names import Names
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax.parse import Statement
+
+
+@dataclass(frozen=True, slots=True)
+class ChangeCatalog:
+    """`apply` binds the definition with the catalog that it gets, and raises what is wrong with it."""
+
+    apply: Callable[[Catalog], Change]
+
+
+@dataclass(frozen=True, slots=True)
+class Fill:
+    """CREATE TABLE AS: `insert` gives the rows for the table that the previous step created, by its id."""
+
+    insert: Callable[[Catalog, int], plan.Insert]
+
+
+@dataclass(frozen=True, slots=True)
+class Clear:
+    """TRUNCATE. No foreign key of another table points to any of them."""
+
+    tables: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Fire:
+    """The triggers BEFORE or AFTER TRUNCATE."""
+
+    tables: tuple[int, ...]
+    is_after: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Restart:
+    """The next value of a sequence becomes `value`; None: its start."""
+
+    sequence: int
+    value: int | None = None
+
+
+Step = ChangeCatalog | Fill | Clear | Fire | Restart
+
+
+@dataclass(slots=True)
+class Definition:
+    """`tag`: for the client; that of CREATE TABLE AS is "SELECT", to which the number of rows is added. `notices` is
+    complete after the last step."""
+
+    tag: str
+    steps: list[Step] = field(default_factory=list)
+    notices: list[str] = field(default_factory=list)
+
+
+class Work:
+    """One definition while it is bound."""
+
+    def __init__(self, queries: BaseQueryBinder, statement: Statement, tag: str) -> None:
+        self.queries, self.statement, self.names = queries, statement, queries.names
+        self.definition = Definition(tag)
+
+    def names_in(self, catalog: Catalog) -> Names:
+        """The same names in a catalog that may have changed."""
+        if catalog is self.names.catalog:
+            return self.names
+        return Names(catalog, self.names.database.name, self.names.search_path)
+
+    def add(self, apply: Callable[[Catalog], Change]) -> None:
+        self.definition.steps.append(ChangeCatalog(apply))
+
+    def notice(self, text: str) -> None:
+        self.definition.notices.append(text)

@@ -1,0 +1,320 @@
+"""CREATE TABLE in its forms, and CREATE COLLECTION.
+
+    CREATE TABLE [IF NOT EXISTS] name ( column | constraint | LIKE table [INCLUDING ...] , ... )
+    CREATE TABLE [IF NOT EXISTS] name [(a, b)] AS query [WITH [NO] DATA]        SELECT ... INTO name ...
+    CREATE COLLECTION [IF NOT EXISTS] name [WITH (validator = 'JSON Schema')]
+"""
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+
+from phantomdb.core._ext.dataclass import dataclass, field, replace
+from phantomdb.core.catalog import definition as d
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.composites import composite_of, obstacle_to_storing
+from phantomdb.core.catalog.constraints import (
+    CheckDefinition,
+    ConstraintDefinition,
+    IndexDefinition,
+    KeyDefinition,
+    add_constraint,
+    create_index,
+    set_index_state,
+)
+from phantomdb.core.catalog.objects import (
+    TEMPORARY_SCHEMA,
+    Column,
+    IndexState,
+    Schema,
+    StoredExpression,
+    Table,
+)
+from phantomdb.core.catalog.partitions.shown import as_table
+from phantomdb.core.catalog.work import Change, EndAtCommit
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.query import plan
+from phantomdb.core.query.errors import (
+    FeatureNotSupported,
+    InvalidColumnReference,
+    InvalidDefinition,
+    InvalidParameterValue,
+    WrongObjectType,
+)
+from phantomdb.core.query.planning.rewrite import transform
+from phantomdb.core.query.values import coercion
+from phantomdb.core.tables.collections import compile_validator, validator_document
+from phantomdb.core.values import TEXT, Kind, Type, array
+from phantomdb.frontends.sql.binding.datatypes import type_of
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.columns import bind_column, bind_constraint, own_constraints
+from phantomdb.frontends.sql.definitions.filled import with_sequences
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options, pass_over
+from phantomdb.frontends.sql.definitions.spreading import spread, take_clause
+from phantomdb.frontends.sql.definitions.steps import Fill, Work
+from phantomdb.frontends.sql.partitions.clauses import partitioned
+from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part
+
+# The options of INCLUDING, in the order of the parser's bits. COMPRESSION, STATISTICS and STORAGE have nothing to copy.
+_LIKE_OPTIONS = ("COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATED", "IDENTITY", "INDEXES")
+
+
+@dataclass(slots=True)
+class _TableParts:
+    """The definition of a table while it is put together."""
+
+    columns: list[d.ColumnDefinition] = field(default_factory=list)
+    constraints: list[ConstraintDefinition] = field(default_factory=list)
+    indexes: list[IndexDefinition] = field(default_factory=list)
+
+
+def bind_create_table(work: Work, node: Node, *, bind_partition: Callable[[Work, Node, int, str], None]) -> None:
+    """CreateStmt. `bind_partition` takes PARTITION OF, with the schema and the name."""
+    node, hashed = (node, []) if "partbound" in node else take_clause(node)
+    only(work, node, "relation", "tableElts", "if_not_exists", "options", "oncommit", "partspec",
+         *["inhRelations", "partbound"] * ("partbound" in node))
+    settings = options(node.get("options", ())).values()
+    if (target := free_name(work, node["relation"], node)) is None:
+        return
+    schema, name = target
+    if work.statement.is_collection:
+        validator = next(map(read_validator, settings), "")
+        work.add(spread(lambda catalog: d.create_table(catalog, schema, d.collection(name, validator)), hashed))
+        return
+    pass_over(work, settings)
+    elements = [part(item) for item in node.get("tableElts", ())]
+    if "partbound" in node:
+        bind_partition(work, node, schema, name)
+        return
+
+    def create(catalog: Catalog) -> Change:
+        change = _create(work, catalog, schema, name, elements)
+        return partitioned(work, node["partspec"], change) if "partspec" in node else change
+
+    work.add(_ending(schema, node["oncommit"], spread(create, hashed)))
+
+
+def read_validator(option: Node) -> str:
+    """validator = 'JSON Schema', or a validator of MongoDB. InvalidParameterValue: it is neither."""
+    position = option.get("location")
+    if option["defname"] != "validator":
+        raise InvalidParameterValue("the option of a collection is validator", position=position)
+    try:
+        validator = json.dumps(validator_document(option_text(option)))
+        compile_validator(validator)
+    except (ValueError, TypeError, PhantomError) as error:
+        raise InvalidParameterValue(f"a validator is a JSON Schema, which is a JSON object: {error}", position=position
+                                    ) from None
+    return validator
+
+
+def free_name(work: Work, relation: Node, node: Node, *, is_temporary: bool = False) -> tuple[int, str] | None:
+    """(schema, name) of a new relation. None, and a notice: it exists, and IF NOT EXISTS allows that.
+    InvalidDefinition."""
+    name, persistence = QualifiedName.of(relation), relation["relpersistence"]
+    if persistence == "u":
+        work.notice("UNLOGGED has no effect here")
+    if is_temporary or persistence == "t" or name.schema == TEMPORARY_SCHEMA:
+        if name.schema not in ("", TEMPORARY_SCHEMA):
+            raise InvalidDefinition("cannot create temporary relation in non-temporary schema", position=name.position)
+        schema = temporary_schema(work)
+    else:
+        schema = work.names.creation_schema(name.schema, name.position).id
+    if node.get("if_not_exists") and work.names.catalog.is_taken(schema, name.name):
+        work.notice(f'relation "{name.name}" already exists, skipping')
+        return None
+    return schema, name.name
+
+
+def temporary_schema(work: Work) -> int:
+    """The schema of temporary objects, which the first one of a session creates."""
+    names = work.names
+    if (schema := names.catalog.schema(names.database.id, TEMPORARY_SCHEMA)) is None:
+        schema = temporary = Schema(names.catalog.new_id(), names.database.id, TEMPORARY_SCHEMA)
+        names.search_path = (TEMPORARY_SCHEMA, *names.search_path)
+        work.add(lambda catalog: Change(catalog.with_object(temporary)))
+    return schema.id
+
+
+def _ending(schema: int, on_commit: str, create: Callable[[Catalog], Change]
+            ) -> Callable[[Catalog], Change]:
+    """`create` with the ON COMMIT of its table. InvalidDefinition: the table is not temporary."""
+    if on_commit in ("ONCOMMIT_NOOP", "ONCOMMIT_PRESERVE_ROWS"):
+        return create
+
+    def apply(catalog: Catalog) -> Change:
+        if catalog.schema_by_id(schema).name != TEMPORARY_SCHEMA:
+            raise InvalidDefinition("ON COMMIT can only be used on temporary tables")
+        change = create(catalog)
+        return change._replace(work=(*change.work, EndAtCommit(change.created, on_commit == "ONCOMMIT_DROP")))
+
+    return apply
+
+
+# -------------------------------------------------------------------- columns and constraints
+
+def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list[tuple[str, Node]]) -> Change:
+    names = work.names_in(catalog)
+    definition = _TableParts()
+    columns = x.Columns(name, _numbered(names, elements))
+    constraints: list[Node] = []
+    for kind, element in elements:
+        if kind == "TableLikeClause":
+            _copy(catalog, _source(names, element), element.get("options", 0), definition)
+        elif kind == "ColumnDef":
+            definition.columns.append(bind_column(work, element, columns))
+            constraints += own_constraints(element)
+    constraints += [element for kind, element in elements if kind == "Constraint"]
+    definition.constraints += [bind_constraint(work, names, constraint, columns, (schema, name))
+                               for constraint in constraints]
+    change = d.create_table(catalog, schema, d.TableDefinition(name, tuple(definition.columns),
+                                                               tuple(definition.constraints)))
+    catalog = change.catalog
+    for index in definition.indexes:
+        added = create_index(catalog, change.created, index)
+        catalog = set_index_state(added.catalog, change.created, added.created, IndexState.PUBLIC)
+    return with_sequences(work.names, change.created, Change(catalog, change.work, change.created))
+
+
+def with_constraints(work: Work, catalog: Catalog, table: int, elements: list[tuple[str, Node]]) -> Catalog:
+    """Adds the constraints among the elements of a CREATE TABLE to a table without rows."""
+    for kind, element in elements:
+        for node in own_constraints(element) if kind == "ColumnDef" else [element]:
+            bound = bind_constraint(work, work.names_in(catalog), node, x.Columns.of(catalog.table(table)))
+            catalog = add_constraint(catalog, table, bound).catalog
+    return catalog
+
+
+def _source(names: Names, element: Node) -> Table:
+    """The table that LIKE names."""
+    name = QualifiedName.of(element["relation"])
+    table = as_table(names.catalog, names.relation(name.name, name.schema, name.position))
+    if not isinstance(table, Table):
+        raise WrongObjectType(f'"{name.name}" is not a table', position=name.position, table=name.name)
+    if table.is_flexible:
+        raise FeatureNotSupported("LIKE of a collection is not supported", position=name.position)
+    return table
+
+
+def _numbered(names: Names, elements: list[tuple[str, Node]]) -> list[plan.Column]:
+    """The columns the table will have."""
+    columns: list[tuple[Type, str]] = []
+    for kind, element in elements:
+        if kind == "TableLikeClause":
+            columns += [(column.type, column.name) for column in _source(names, element).columns]
+        elif kind == "ColumnDef":
+            columns.append((type_of(element["typeName"], names), element["colname"]))
+    return [plan.Column(type_, number, name) for number, (type_, name) in enumerate(columns, 1)]
+
+
+# -------------------------------------------------------------------- LIKE
+
+def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -> None:
+    """Columns of `source` with what the options name. Foreign keys are never copied."""
+    options = {name for bit, name in enumerate(_LIKE_OPTIONS) if bits >> bit & 1}
+    numbers = {column.id: len(definition.columns) + number for number, column in enumerate(source.columns, 1)}
+    for column in source.columns:
+        definition.columns.append(_copied_column(catalog, column, options, numbers))
+    if "CONSTRAINTS" in options:
+        definition.constraints += [CheckDefinition(_renumbered(check.condition, numbers), check.name)
+                                   for check in source.own_checks]
+    if "INDEXES" not in options:
+        return
+    if not source.has_hidden_key:
+        definition.constraints.append(KeyDefinition(
+            tuple(source.column_by_id(number).name for number in source.primary_key), is_primary=True))
+    for index in source.indexes:
+        if index.is_constraint:
+            definition.constraints.append(KeyDefinition(
+                tuple(source.column_by_id(part.column or 0).name for part in index.columns), "", False,
+                index.is_deferrable, index.is_deferred, index.nulls_distinct))
+            continue
+        parts = tuple(replace(part, column=None if part.column is None else numbers[part.column],
+                              expression=None if part.expression is None else _renumbered(part.expression, numbers))
+                      for part in index.columns)
+        definition.indexes.append(IndexDefinition(
+            parts, "", index.is_unique, index.nulls_distinct,
+            None if index.predicate is None else _renumbered(index.predicate, numbers), index.is_multi_key,
+            index.ttl_s, tuple([numbers[number] for number in index.included]), index.method))
+
+
+def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers: dict[int, int]) -> d.ColumnDefinition:
+    default = column.default if "DEFAULTS" in options else None
+    generated = column.generated if "GENERATED" in options else None
+    sequence = None
+    if column.identity and column.sequence is not None and "IDENTITY" in options:
+        of = catalog.sequence(column.sequence)
+        sequence = d.SequenceDefinition("", of.start, of.increment, of.minimum, of.maximum, of.is_cyclic, of.cache)
+    elif column.sequence is not None and not column.identity and "DEFAULTS" in options:
+        of = catalog.sequence(column.sequence)               # serial: the default is the same sequence
+        default = StoredExpression(f"nextval('{of.name}')", _next_value(catalog, column.sequence))
+    return d.ColumnDefinition(
+        column.name, column.type, column.is_nullable, default,
+        None if generated is None else _renumbered(generated, numbers), column.identity if sequence else "", sequence,
+        column.comment if "COMMENTS" in options else "", column.domain, column.collation)
+
+
+def _next_value(catalog: Catalog, sequence: int) -> plan.Expression:
+    from phantomdb.core.query.builder import Builder
+    of = catalog.sequence(sequence)
+    builder = Builder()
+    return builder.call("nextval", [builder.literal(f"{catalog.schema_by_id(of.schema).name}.{of.name}")])
+
+
+def _renumbered(expression: StoredExpression, numbers: dict[int, int]) -> StoredExpression:
+    def change(part: object) -> object:
+        return replace(part, id=numbers[part.id]) if isinstance(part, plan.Column) else part
+
+    return expression.changed(lambda bound: transform(bound, change))
+
+
+# -------------------------------------------------------------------- AS query
+
+def bind_select_into(work: Work, node: Node) -> None:
+    """SELECT ... INTO is another spelling of CREATE TABLE AS."""
+    query = {name: value for name, value in node.items() if name != "intoClause"}
+    bind_create_as(work, {"query": {"SelectStmt": query}, "into": node["intoClause"], "objtype": "OBJECT_TABLE"})
+
+
+def bind_create_as(work: Work, node: Node) -> None:
+    """CreateTableAsStmt."""
+    only(work, node, "query", "into", "objtype", "if_not_exists")
+    into, query_node = node["into"], node["query"]
+    only(work, into, "rel", "colNames", "skipData", "options", "onCommit")
+    pass_over(work, options(into.get("options", ())).values())
+    if node["objtype"] != "OBJECT_TABLE" or kind_of(query_node) != "SelectStmt":
+        raise FeatureNotSupported("CREATE TABLE AS EXECUTE is not supported")
+    if (target := free_name(work, into["rel"], node)) is None:
+        return
+    schema, name = target
+    query = work.queries.settled(work.queries.bind(query_node))
+    names = names_of(into.get("colNames", []))
+    if len(names) > len(query.names):
+        raise InvalidColumnReference("too many column names were specified", position=location_of(query_node))
+    columns = tuple(d.ColumnDefinition(shown, _kept_type(work.names.catalog, query.plan, column))
+                    for shown, column in zip([*names, *query.names[len(names):]], query.columns, strict=True))
+
+    def insert(_catalog: Catalog, created: int) -> plan.Insert:
+        return plan.Insert(created, query.plan, tuple(plan.Assignment(number, column)
+                                                      for number, column in enumerate(query.columns, 1)))
+
+    work.add(_ending(schema, into["onCommit"],
+                     lambda catalog: d.create_table(catalog, schema, d.TableDefinition(name, columns))))
+    if "skipData" in into:
+        work.definition.tag = "CREATE TABLE AS"
+    else:
+        work.definition.tag = "SELECT"
+        work.definition.steps.append(Fill(insert))
+
+
+def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
+    """The type of a column of CREATE TABLE AS. A computed numeric gets no precision: later values may have more
+    digits. A row of a type that no column can have is stored as its text."""
+    if (composite := composite_of(column.type)) is not None and obstacle_to_storing(catalog, composite):
+        return TEXT if column.type.element is None else array(TEXT)
+    while isinstance(node, (plan.Sort, plan.Limit, plan.Distinct)):
+        node = node.input
+    is_plain = isinstance(node, plan.Project) and any(
+        item.column == column and isinstance(item.expression, plan.Column) for item in node.items)
+    return column.type if is_plain or column.type.kind is not Kind.DECIMAL else coercion.without_parameters(column.type)

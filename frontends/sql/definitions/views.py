@@ -1,0 +1,194 @@
+"""CREATE VIEW. A view keeps its text, and is bound again from it when a view that it uses is replaced."""
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import partial
+from typing import Any, TypeVar
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog import definition as d
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import tables_of
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table, View
+from phantomdb.core.catalog.views import is_updatable
+from phantomdb.core.catalog.work import Change, RebindView, RowWork
+from phantomdb.core.query import plan
+from phantomdb.core.query.builder import Builder
+from phantomdb.core.query.errors import (
+    DependentObjects,
+    FeatureNotSupported,
+    InvalidColumnReference,
+    InvalidParameterValue,
+    QueryError,
+)
+from phantomdb.core.query.planning.rewrite import references, renumbered, transform, walk
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.from_clause import read_as_of
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.binding.queries import QueryBinder
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text, options
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.tables import free_name
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of
+
+V = TypeVar("V", View, d.ViewDefinition)
+_NO_CHECK = "NO_CHECK_OPTION"
+_NO_QUERY = plan.Query(plan.Values((), ()), (), ())
+
+
+def bind_create_view(work: Work, node: Node) -> None:
+    """ViewStmt."""
+    only(work, node, "view", "aliases", "query", "replace", "options", "withCheckOption")
+    name, queries = QualifiedName.of(node["view"]), work.queries
+    columns = names_of(node.get("aliases", []))
+    start = next(stop for text, begin, stop in work.statement.tokens
+                 if text.upper() == "AS" and begin > (name.position or 0))
+    option = "" if node["withCheckOption"] == _NO_CHECK else node["withCheckOption"].partition("_")[0].lower()
+    chosen, stop = _with_options(d.ViewDefinition("", (), (), "", _NO_QUERY, (), option), node.get("options", ())), None
+    if node["withCheckOption"] != _NO_CHECK:
+        stop = next(begin for text, begin, _ in reversed(work.statement.tokens) if text.upper() == "WITH")
+    text = work.statement.between(start, stop)
+    if node["query"]["SelectStmt"].get("withClause", {}).get("location") == -1:              # RECURSIVE VIEW
+        quoted = ['"' + column.replace('"', '""') + '"' for column in (name.name, *columns)]
+        shown = ", ".join(quoted[1:])
+        text = f"WITH RECURSIVE {quoted[0]} ({shown}) AS ({text}) SELECT {shown} FROM {quoted[0]}"
+    definition = view_definition(queries, name.name, columns, node["query"], text, is_invoker=chosen.is_invoker)
+    definition = replace(definition, check_option=chosen.check_option, is_barrier=chosen.is_barrier)
+    _require_updatable(definition, location_of(node["query"]))
+    temporary = work.names.catalog.schema(work.names.database.id, TEMPORARY_SCHEMA)
+    is_temporary = temporary is not None and any(
+        getattr(work.names.catalog.get(number), "schema", None) == temporary.id for number in work.names.used)
+    if is_temporary and node["view"]["relpersistence"] != "t":
+        work.notice(f'view "{name.name}" will be a temporary view')
+    if (begin := free_name(work, node["view"], node, is_temporary=is_temporary)) is None:
+        return
+    schema, _ = begin
+
+    def apply(catalog: Catalog) -> Change:
+        return with_views_over(queries.names, d.create_view(catalog, schema, definition, "replace" in node))
+
+    work.add(apply)
+
+
+def _with_options(definition: V, items: Iterable[Node], *, are_reset: bool = False) -> V:
+    """WITH (...) of a new view, and SET and RESET of ALTER VIEW."""
+    for name, value in options(items).items():
+        if name == "check_option":
+            option = "" if are_reset else option_text(value).lower()
+            if not are_reset and option not in ("local", "cascaded"):
+                raise InvalidParameterValue(f'invalid value for enum option "check_option": {option}')
+            definition = replace(definition, check_option=option)
+        elif name == "security_invoker":
+            definition = replace(definition, is_invoker=not are_reset and option_flag(value))
+        elif name == "security_barrier":
+            definition = replace(definition, is_barrier=not are_reset and option_flag(value))
+        else:
+            raise InvalidParameterValue(f'unrecognized parameter "{name}"')
+    return definition
+
+
+def _require_updatable(view: View | d.ViewDefinition, position: int | None = None) -> None:
+    if view.check_option and not is_updatable(view.query):
+        raise FeatureNotSupported("WITH CHECK OPTION is supported only on automatically updatable views",
+                                  position=position)
+
+
+def alter_view_options(work: Work, view: View, commands: list[Node]) -> None:
+    """ALTER VIEW ... SET and RESET."""
+    after = view
+    for command in commands:
+        after = _with_options(after, command["def"]["List"]["items"], are_reset="Reset" in command["subtype"])
+    _require_updatable(after)
+
+    def apply(catalog: Catalog) -> Change:
+        if after.is_invoker is view.is_invoker:
+            return Change(catalog.with_object(after))
+        if any(isinstance(catalog.get(number), View) for number in view.depends_on):
+            changed = _rebound(work.names, catalog, after)   # only its text tells its own tables from those of these
+            if changed.view(view.id).column_names != view.column_names:
+                raise DependentObjects(f'the query of view "{view.name}" has other columns by now; replace the view')
+        else:
+            changed = catalog.with_object(replace(after, query=_read_as(after.query, is_invokers=after.is_invoker)))
+        return with_views_over(work.names, Change(changed, tuple([
+            RebindView(over.id) for over in d.views_over(changed, view.id)])))
+
+    work.add(apply)
+
+
+def view_definition(queries: BaseQueryBinder, name: str, columns: list[str], node: Node, text: str, *,
+                    is_invoker: bool = False) -> d.ViewDefinition:
+    """InvalidColumnReference, and all errors of queries."""
+    names = queries.names
+    used, names.used, names.keeps_views = names.used, set(), is_invoker
+    try:
+        query = queries.settled(queries.bind(node))
+        views = tuple(number for number in sorted(names.used) if isinstance(names.catalog.get(number), View))
+    finally:
+        names.used |= used
+        names.keeps_views = False
+    if len(columns) > len(query.names):
+        raise InvalidColumnReference("CREATE VIEW specifies more column names than columns", position=location_of(node))
+    shown, named = (*columns, *query.names[len(columns):]), references(query) if is_invoker else set()
+    reads = tuple([(part.view, tuple([item.stored for item in part.columns if item.column.id in named]))
+                   for part in walk(query) if isinstance(part, plan.ViewScan)]) if is_invoker else ()
+    if is_invoker:
+        query = transform(_read_as(query, is_invokers=True), partial(_view_inlined, queries))
+    return d.ViewDefinition(name, shown, tuple(column.type for column in query.columns), text,
+                            plan.Query(query.plan, shown, query.columns), views, is_invoker=is_invoker, reads=reads)
+
+
+def _read_as(query: plan.Query, *, is_invokers: bool) -> plan.Query:
+    return transform(query, lambda part: replace(part, is_invokers=is_invokers) if isinstance(part, plan.Scan)
+                     else part)
+
+
+def _view_inlined(queries: BaseQueryBinder, part: Any) -> Any:
+    if not isinstance(part, plan.ViewScan):
+        return part
+    query = renumbered(queries.names.catalog.view(part.view).query, queries.builder.column, queries.new_table)
+    return plan.Project(query.plan if part.as_of is None else read_as_of(query.plan, part.as_of),
+                        tuple([plan.Item(item.column, query.columns[item.stored - 1]) for item in part.columns]))
+
+
+def with_views_over(names: Names, change: Change) -> Change:
+    """Binds the views that use a replaced one again. DependentObjects: one no longer fits."""
+    catalog, rest = change.catalog, list[RowWork]()
+    for item in change.work:
+        if isinstance(item, RebindView):
+            over = catalog.relation(item.view)
+            catalog = with_query_anew(names, catalog, over) if isinstance(over, Table) else _rebound(
+                names, catalog, catalog.view(item.view))
+        else:
+            rest.append(item)
+    return change._replace(catalog=catalog, work=tuple(rest))
+
+
+def _rebound(names: Names, catalog: Catalog, view: View) -> Catalog:
+    try:
+        return d.create_view(catalog, view.schema, _bound_again(names, catalog, view), or_replace=True).catalog
+    except QueryError as error:
+        raise DependentObjects(f'view "{view.name}", which uses it, would no longer fit: {error}') from error
+
+
+def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
+    """Binds the query of a materialized view again. DependentObjects: its text means other columns by now."""
+    view = table.materialized
+    assert view is not None
+    try:
+        definition = _bound_again(names, catalog, view)
+        if len(definition.column_types) != len(view.column_types):
+            raise InvalidColumnReference("its query has other columns now")
+    except QueryError as error:
+        raise DependentObjects(f'materialized view "{view.name}" would no longer fit: {error}') from error
+    return catalog.with_object(replace(table, materialized=replace(
+        view, query=definition.query, depends_on=tuple(sorted(tables_of(definition.query) | set(definition.views))))))
+
+
+def _bound_again(names: Names, catalog: Catalog, view: View) -> d.ViewDefinition:
+    """The names in its text are looked up in its own schema first."""
+    own, statement = catalog.schema_by_id(view.schema).name, Statement(view.text)
+    queries = QueryBinder(Builder(), Names(catalog, names.database.name, [own, *names.search_path]), statement.as_of)
+    queries.asks_system_columns = "tableoid" in view.text.lower()
+    return replace(view_definition(queries, view.name, list(view.column_names), statement.node, view.text,
+                                   is_invoker=view.is_invoker),
+                   check_option=view.check_option, is_barrier=view.is_barrier)

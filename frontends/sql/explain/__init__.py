@@ -1,0 +1,1 @@
+"""EXPLAIN: plans as people and tools read them."""

@@ -1,0 +1,204 @@
+"""EXPLAIN: the plan of a statement as text, JSON, XML or YAML, and with ANALYZE what running it took.
+
+    EXPLAIN SELECT * FROM t WHERE id = 1
+
+    Project
+      Output: id, name
+      ->  Scan on t  (estimated rows=1)
+            Access: index t_pkey of t: 1 equal
+    Fast Path: read
+    Executor: rows
+
+EXPLAIN shows what runs: the row executor's own tree, or the optimized plan that DuckDB gets. ANALYZE runs the statement
+and adds rows, loops and time of each node; if the vector executor ran it, those of DuckDB's operators. For the whole it
+shows rows, time, and what all sessions read from the storage meanwhile. If the vector executor finds the rows of a
+change, only the whole is measured.
+"""
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from functools import partial
+from typing import Any
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.query import context, plan
+from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue
+from phantomdb.core.query.query_executor import Profile
+from phantomdb.core.query.result import Result, result_of
+from phantomdb.core.tables.rows import TableStore
+from phantomdb.core.values import JSON, TEXT
+from phantomdb.frontends.sql import fast_paths
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.explain.plans import ExplainedNode, Operators, Tree, of_rows
+from phantomdb.frontends.sql.parameters import Parameters, parameter_values
+from phantomdb.frontends.sql.plan_cache import BoundStatement
+from phantomdb.frontends.sql.settings import is_true, options_of
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of
+from phantomdb.frontends.sql.utility.prepared import prepared_call
+
+_SWITCHES = ("analyze", "verbose", "costs", "settings", "buffers", "wal", "timing", "summary", "memory")
+_EXECUTORS = {True: "rows", False: "vector (DuckDB over Arrow)"}
+
+
+def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+    """Raises the errors of the statement. FeatureNotSupported: it has no plan."""
+    options = _options(node.get("options", []))
+    statement = statement.inner(node["query"])
+    if statement.kind == "ExecuteStmt":
+        statement, parameters = prepared_call(sql, statement, node["query"]["ExecuteStmt"], parameters)
+    elif statement.kind not in ("SelectStmt", "InsertStmt", "UpdateStmt", "DeleteStmt", "MergeStmt"):
+        raise FeatureNotSupported("EXPLAIN of a definition or a cursor; explain its query",
+                                  position=location_of(node["query"]))
+    started = time.perf_counter()
+    return sql.bound(statement, parameters, lambda bound: _explained(sql, bound, parameters, options, started))
+
+
+def _explained(sql: BaseSqlSession, bound: BoundStatement, parameters: Any, options: dict[str, str], started: float
+               ) -> Result:
+    planning_ms = (time.perf_counter() - started) * 1000
+    with sql.session.failing():
+        bound, parameters = _as_it_runs(sql, bound, parameters)
+    profiles: list[Profile] = []
+    measured: dict[str, Any] = {}
+    if "analyze" in options:
+        profiles, measured = _measured(sql, bound, parameters)
+        measured = {"Planning Time": round(planning_ms, 3), **measured}
+    with context.use(context.StatementContext(catalog=sql.session.catalog)):     # for the names of users' functions
+        root, is_for_rows = _statement(sql, bound.statement, "verbose" in options, profiles)
+    figures: dict[str, Any] = {"Fast Path": fast_paths.described(sql.session, bound, parameters, is_for_rows),
+                               "Executor": _EXECUTORS[is_for_rows], **measured}
+    if options["format"] == "json":
+        return result_of(["QUERY PLAN"], [JSON], [([{"Plan": _as_json(root), **figures}],)], "EXPLAIN")
+    if options["format"] != "text":
+        from phantomdb.frontends.sql.explain.formats import as_xml, as_yaml
+        spelled = (as_xml if options["format"] == "xml" else as_yaml)({"Plan": _as_json(root), **figures})
+        return result_of(["QUERY PLAN"], [TEXT], [(spelled,)], "EXPLAIN")
+    lines = [*_lines(root, 0), *(f"{name}: {_figure(name, value)}" for name, value in figures.items())]
+    return result_of(["QUERY PLAN"], [TEXT], [(line,) for line in lines], "EXPLAIN")
+
+
+def _as_it_runs(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tuple[BoundStatement, Any]:
+    """The statement with the views in it, for a role that rules concern. InsufficientPrivilege: they hide something."""
+    session, catalog = sql.session, sql.session.catalog
+    guarded, rights = session.guarded(bound.statement, catalog), session.limits(catalog)
+    if guarded is None or rights is None:
+        return bound, parameters
+    rights.require_figures("EXPLAIN", [item for item in map(catalog.get, guarded.used) if isinstance(item, Table)])
+    values = guarded.parameters(session, parameter_values(bound.keys, parameters))
+    return replace(bound, statement=guarded.statement, keys=tuple(range(len(values)))), values
+
+
+def _options(nodes: list[Node]) -> dict[str, str]:
+    """The options by name, without those that are off."""
+    options = options_of(nodes, {*_SWITCHES, "format"}, "EXPLAIN")
+    form = options.pop("format", "text").lower()
+    if form not in ("text", "json", "xml", "yaml"):
+        raise InvalidParameterValue(f'unrecognized value for EXPLAIN option "format": "{form}"',
+                                    position=location_of(nodes))
+    return {"format": form} | {name: value for name, value in options.items() if is_true(value, name)}
+
+
+def _measured(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tuple[list[Profile], dict[str, Any]]:
+    """Runs the statement. (profiles of its queries, figures of the whole)"""
+    session = sql.session
+    values = parameter_values(bound.keys, parameters)
+    statement = bound.statement
+    store = session.engine.store
+    before = store.stats()
+    started = time.perf_counter()
+    profiles = session.executor.profiles = []
+    try:
+        if isinstance(statement, plan.Query):
+            count = session.run(lambda rows: session.executor.profiled(statement, rows, values), writes=False)
+        else:
+            result = session.execute(statement, values)
+            count = len(result) if result.has_rows else result.row_count
+    finally:
+        session.executor.profiles = None
+    elapsed_ms = (time.perf_counter() - started) * 1000
+    after = store.stats()
+    return profiles, {"Execution Time": round(elapsed_ms, 3), "Actual Rows": count,
+                      "Blocks Read": after["block_reads"] - before["block_reads"],
+                      "Bytes Read": after["block_read_bytes"] - before["block_read_bytes"]}
+
+
+# -------------------------------------------------------------------- plans
+
+def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool, profiles: Sequence[Profile]
+               ) -> tuple[ExplainedNode, bool]:
+    """(what is shown, whether the row executor runs it)"""
+    catalog, engine = sql.session.catalog, sql.session.engine
+    tree = Tree(catalog, engine.figures, is_verbose, engine.existing("copies"), partial(_groups_of, engine.tables))
+    if isinstance(statement, plan.Steps):                    # one after the other
+        parts = [_statement(sql, part, is_verbose, profiles)[0]
+                 for part in (*(step.statement for step in statement.before), statement.last)]
+        return ExplainedNode("Steps", {}, parts), True
+    if isinstance(statement, plan.Query):
+        return _query(sql, statement, tree, profiles)
+    if isinstance(statement, plan.Insert) and isinstance(statement.source, plan.Values):
+        source, is_for_rows = tree.node(statement.source), True
+    else:
+        source, is_for_rows = _query(sql, sql.session.executor.source_of(statement), tree, profiles)
+    shown = ExplainedNode(f"{type(statement).__name__} on {catalog.table(statement.table).name}", {}, [source])
+    if isinstance(statement, plan.Insert) and (groups := tree.groups_of(catalog.table(statement.table))) is not None:
+        shown.details["Groups"] = f"that of each row, of {groups}"
+    if isinstance(statement, plan.Insert) and statement.on_conflict is not None:
+        shown.details["Conflict Resolution"] = "UPDATE" if statement.on_conflict.assignments else "NOTHING"
+    return shown, is_for_rows
+
+
+def _groups_of(tables: TableStore, table: Table) -> str | None:
+    if not tables.store.engine.has_rules:
+        return None
+    from phantomdb.core.query.planning.trips import trips_of
+    trips = trips_of(tables.store.engine.routing, tables.layouts.of(table))
+    return None if trips is None else trips.describe()
+
+
+def _query(sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequence[Profile]
+           ) -> tuple[ExplainedNode, bool]:
+    measured = next((profile for profile in profiles if profile.query is query), None)
+    if measured is not None and measured.vector is not None:
+        return Operators(sql.session.executor.prepared.of(query, tree.catalog).query, tree.catalog,
+                         measured.ways).tree(measured.vector), False
+    if measured is not None and measured.summary is not None:
+        return of_rows(measured.summary, is_measured=True), True
+    prepared = sql.session.executor.prepared.of(query, tree.catalog)
+    only = sql.session.only_executor
+    row_plan = None if only == "vector" or profiles else prepared.row_plan(is_forced=only == "row")
+    if row_plan is None or tree.is_verbose:
+        return tree.node(prepared.query.plan), row_plan is not None
+    return of_rows(row_plan.summary, is_measured=False), True
+
+
+# -------------------------------------------------------------------- forms
+
+def _lines(shown: ExplainedNode, depth: int) -> list[str]:
+    indent = "" if depth == 0 else " " * (6 * depth - 4)
+    rows = "" if shown.estimated_rows is None else f"  (estimated rows={round(shown.estimated_rows)})"
+    if shown.actual_rows is not None:
+        rows += f"  (actual rows={shown.actual_rows} loops={shown.loops} time={shown.time_ms:.3f} ms)"
+    lines = [f"{indent}{'->  ' if depth else ''}{shown.name}{rows}"]
+    inside = " " * (6 * depth + 2)
+    lines += [f"{inside}{name}: {text}" for name, text in shown.details.items()]
+    for item in shown.inputs:
+        lines += _lines(item, depth + 1)
+    return lines
+
+
+def _figure(name: str, value: Any) -> str:
+    return f"{value:.3f} ms" if name.endswith("Time") else str(value)
+
+
+def _as_json(shown: ExplainedNode) -> dict[str, Any]:
+    node: dict[str, Any] = {"Node Type": shown.name, **shown.details}
+    if shown.estimated_rows is not None:
+        node["Plan Rows"] = round(shown.estimated_rows)
+    if shown.actual_rows is not None:
+        node |= {"Actual Rows": shown.actual_rows, "Actual Loops": shown.loops,
+                 "Actual Total Time": round(shown.time_ms, 3)}
+    if shown.inputs:
+        node["Plans"] = [_as_json(item) for item in shown.inputs]
+    return node

@@ -1,0 +1,235 @@
+"""Runs statements with constants in their text as statements with parameters, so that those that differ only in their
+constants share one plan.
+
+    SELECT word FROM t WHERE id = 4711 LIMIT 5        ->  SELECT word FROM t WHERE id = $1 LIMIT 5         [4711]
+    INSERT INTO t VALUES (1, 'a'), (2, 'b')           ->  INSERT INTO t VALUES ($1, $2)        [(1, 'a'), (2, 'b')]
+
+A constant is lifted if it is compared, inserted or assigned. Elsewhere it stays in the text, since its value may decide
+about the plan or the type of a result. It also stays if it is compared with a column in the condition of a partial
+index. _ext/text/sql_text.pyx finds the constants; this module decides once for each shape of statement which are free.
+"""
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager
+from decimal import Decimal
+from typing import Any
+
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.bounded import Bounded
+from phantomdb.core.query.errors import QueryError
+from phantomdb.frontends.sql.parameters import (
+    PLAIN,
+    Parameters,
+    are_among,
+    parameter_types,
+    parameter_values,
+    passed_types,
+)
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of, part
+
+TEXTS_MAX = 100                          # of one template, by its fixed values
+LONG_LIST = 1000                         # constants in a list that goes as one parameter
+_COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
+_COMPARED = {"AEXPR_OP", "AEXPR_IN", "AEXPR_BETWEEN", "AEXPR_NOT_BETWEEN", "AEXPR_LIKE", "AEXPR_ILIKE"}
+_CONSTANTS = ("ival", "fval", "sval")
+
+
+class Template:
+    """The statements of one shape. `free`: which of their constants are parameters; the others stay in the text."""
+
+    __slots__ = ("_fixed", "_texts", "free")
+
+    def __init__(self, count: int, free: Collection[int]) -> None:
+        self.free = tuple(sorted(free))
+        self._fixed = tuple(index for index in range(count) if index not in free)
+        self._texts: Bounded[tuple[Any, ...], str] = Bounded(TEXTS_MAX)
+
+    def text(self, original: str, constants: Sequence[Any]) -> str:
+        """The text with parameters, which is the same for the same fixed constants."""
+        key = tuple([constants[index] for index in self._fixed])
+        text = self._texts.get(key)
+        if text is None:
+            text = self._texts.put(key, _with_parameters(original, self.free))
+        return text
+
+    def original_position(self, original: str, text: str, position: int) -> int:
+        """The position in the original text of one in the text with parameters; characters from 1."""
+        spans = sql_text.constants(original)
+        return _original_position(original, [spans[index] for index in self.free], text, position)
+
+
+class LongLists:
+    """A statement with long lists in its text. Each list becomes one parameter: the plan need not hold its constants.
+
+        SELECT word FROM t WHERE id IN (1, 2, ...)    ->    SELECT word FROM t WHERE id IN ($1)    [[1, 2, ...]]
+    """
+
+    def __init__(self, original: str, lists: Sequence[tuple[int, int, list[Any]]]) -> None:
+        self._original, self._spans = original, [(start, stop) for start, stop, _ in lists]
+        self.text, self.lists = _replaced(original, self._spans), [items for _, _, items in lists]
+
+    @contextmanager
+    def placing(self) -> Iterator[None]:
+        """Errors raised inside it get their position in the original text."""
+        try:
+            yield
+        except QueryError as error:
+            if error.position is not None:
+                error.position = _original_position(self._original, self._spans, self.text, error.position)
+            raise
+
+
+def long_lists(text: str) -> LongLists | None:
+    """None: it has no such lists."""
+    lists = [item for item in sql_text.lists(text, LONG_LIST) if _has_one_class(item[2])]
+    return LongLists(text, lists) if lists and len(sql_text.statements(text)) == 1 else None
+
+
+def with_parameter_lists(statement: Statement, parameters: Parameters) -> tuple[Statement, list[Any]] | None:
+    """The same for long lists of parameters, IN (?, ?, ...), as SQLAlchemy writes them: the statement with one
+    parameter for each list, and its values. None: it has no such lists."""
+    if len(parameters) < LONG_LIST or statement.word not in ("", "SELECT", "WITH", "UPDATE", "DELETE", "INSERT"):
+        return None
+    parameter_types(statement.parameters, *passed_types(parameters))     # each must have a value
+    values, replaced = parameter_values(statement.parameters, parameters), []
+    for start, stop, numbers in statement.parameter_lists():
+        items = [values[number - 1] for number in numbers]
+        if len(items) >= LONG_LIST and _has_one_class(items) and are_among(PLAIN, set(map(type, items))):
+            values.append(items)
+            replaced.append((start, stop, len(values)))
+    return (statement.with_parameters(replaced, len(values)), values) if replaced else None
+
+
+def _has_one_class(items: Sequence[Any]) -> bool:
+    classes = set(map(type, items)) - {None.__class__}
+    return len(classes) == 1 or classes == {int, Decimal}
+
+
+def template_of(statement: Statement, count: int, fixed_columns: Collection[str]) -> Template:
+    """`count`: of constants. `fixed_columns`: names of columns in conditions of partial indexes."""
+    if not statement.is_plain:
+        return Template(count, ())
+    locations = {location for location, _ in _free(statement.node, fixed_columns)}
+    spans = sql_text.constants(statement.text)
+    return Template(count, [number for number, (start, _) in enumerate(spans) if start in locations])
+
+
+def row_text(text: str) -> str:
+    """The text of an INSERT of constant rows, with one row of parameters in their place."""
+    tokens = sql_text.tokens(text)
+    data = text.encode()
+    values = next(number for number, (_, start, stop) in enumerate(tokens) if data[start:stop].upper() == b"VALUES")
+    width, depth = 1, 0
+    for _, start, stop in tokens[values + 1:]:
+        word = data[start:stop]
+        depth += (word == b"(") - (word == b")")
+        if depth == 0:
+            break
+        width += word == b","
+    row = ", ".join(f"${number}" for number in range(1, width + 1))
+    return f"{data[:tokens[values][2]].decode()} ({row})"
+
+
+def unified(rows: list[tuple[Any, ...]]) -> list[tuple[Any, ...]]:
+    """The rows, with Decimal for whole numbers in columns that have decimals, too: one class for each column."""
+    columns = list(zip(*rows, strict=True))
+    mixed = [number for number, column in enumerate(columns) if {int, Decimal} <= set(map(type, column))]
+    for number in mixed:
+        columns[number] = tuple([Decimal(value) if value.__class__ is int else value for value in columns[number]])
+    return list(zip(*columns, strict=True)) if mixed else rows
+
+
+def _with_parameters(text: str, free: Sequence[int]) -> str:
+    spans = sql_text.constants(text)
+    return _replaced(text, [spans[index] for index in free])
+
+
+def _replaced(text: str, spans: Sequence[tuple[int, int]]) -> str:
+    """The text with $1, $2, ... in place of the spans."""
+    data, pieces, copied = text.encode(), list[bytes](), 0
+    for number, (start, stop) in enumerate(spans, 1):
+        pieces += [data[copied:start], b"$%d" % number]
+        copied = stop
+    return b"".join([*pieces, data[copied:]]).decode()
+
+
+def _original_position(original: str, spans: Sequence[tuple[int, int]], text: str, position: int) -> int:
+    """The position in the original text of one in `text`, which _replaced() made; characters from 1."""
+    offset, longer = len(text[:position - 1].encode()), 0
+    for number, (start, stop) in enumerate(spans, 1):
+        begin = start - longer
+        if offset < begin:
+            break
+        end = begin + len(f"${number}")
+        if offset < end:
+            offset = begin
+            break
+        longer = stop - end
+    return len(original.encode()[:offset + longer].decode(errors="ignore")) + 1
+
+
+# -------------------------------------------------------------------- which constants are free
+
+def _free(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
+    """(location, constant)"""
+    kind, body = part(node)
+    if kind == "SelectStmt":
+        yield from _of_query(body, fixed)
+    elif kind in ("InsertStmt", "UpdateStmt", "DeleteStmt"):
+        if "selectStmt" in body:
+            query = body["selectStmt"]["SelectStmt"]
+            for row in query.get("valuesLists", ()):
+                yield from _constants(row["List"]["items"])
+            yield from _of_query(query, fixed)
+        for target in body.get("targetList", ()):
+            yield from _of_assigned(target["ResTarget"]["val"])
+        yield from _of_conditions(body, fixed)
+
+
+def _of_query(body: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
+    if "larg" in body:
+        yield from _of_query(body["larg"], fixed)
+        yield from _of_query(body["rarg"], fixed)
+        return
+    if "limitOffset" in body:
+        yield from _constants([body["limitOffset"]])
+    yield from _of_conditions(body, fixed)
+
+
+def _of_conditions(body: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
+    if "whereClause" in body:
+        yield from _of_condition(body["whereClause"], fixed)
+
+
+def _of_condition(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
+    kind, body = part(node)
+    if kind == "BoolExpr":
+        for item in body["args"]:
+            yield from _of_condition(item, fixed)
+    elif kind == "SubLink":
+        yield from _of_query(body["subselect"]["SelectStmt"], fixed)
+    elif kind == "A_Expr" and body["kind"] in _COMPARED and "lexpr" in body and (
+            body["kind"] != "AEXPR_OP" or names_of(body["name"])[-1] in _COMPARISONS):
+        left, right = body["lexpr"], body["rexpr"]
+        others = right["List"]["items"] if "List" in right else [right]
+        compared = [side for side in (left, *others) if "A_Const" not in side]
+        if compared and not any("ColumnRef" in side and names_of(side["ColumnRef"]["fields"])[-1] in fixed
+                                for side in compared):
+            yield from _constants([left, *others])
+
+
+def _of_assigned(node: Node) -> Iterator[tuple[int, Node]]:
+    """SET a = 5; also a = a + 5 if the constant is a whole number, whose type does not depend on its value."""
+    yield from _constants([node])
+    if "A_Expr" in node and node["A_Expr"]["kind"] == "AEXPR_OP" and "lexpr" in node["A_Expr"]:
+        sides = node["A_Expr"]["lexpr"], node["A_Expr"]["rexpr"]
+        if any("ColumnRef" in side for side in sides):
+            yield from (item for item in _constants(sides) if "ival" in item[1])
+
+
+def _constants(nodes: Sequence[Node]) -> Iterator[tuple[int, Node]]:
+    for node in nodes:
+        constant = node.get("A_Const")
+        if constant is not None and any(name in constant for name in _CONSTANTS):
+            yield constant.get("location", 0), constant

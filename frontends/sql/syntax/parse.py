@@ -1,0 +1,325 @@
+"""Text to syntax trees: PostgreSQL's own parser (libpg_query) parses the text without our extensions.
+
+    text -> statements -> (text without our extensions) -> pgparse -> tree of dicts -> binders
+
+A node is a dict with one key, its kind: {"ColumnRef": {"fields": [...], "location": 7}}; `part` takes it apart. Fields
+that are zero, false or empty are left out. PostgreSQL's parsenodes.h describes the nodes.
+
+A location is a byte of the text that the parser gets, as nodes have it. Binders raise errors with a location as their
+position; `Statement.placed` turns it into a real position: a character of the user's whole text, from 1.
+"""
+from __future__ import annotations
+
+import re
+from bisect import bisect_right
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from functools import cached_property
+from typing import Any
+
+from phantomdb.core._ext.dataclass import dataclass, replace
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core._ext.text.deep_calls import call_on_stack
+from phantomdb.core.query.errors import (
+    CharacterNotInRepertoire,
+    QueryError,
+    StatementTooComplex,
+    SyntaxFailure,
+    UndefinedColumn,
+)
+from phantomdb.frontends.sql.syntax import long_sums
+from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
+from phantomdb.frontends.sql.syntax.hints import instead
+
+Node = dict[str, Any]
+
+_WORD = re.compile(r"[A-Za-z_]+")
+_PARAMETER_LIST = re.compile(rb"IN\s*\((\s*\$\d+(?:\s*,\s*\$\d+)+)\s*\)", re.IGNORECASE)
+_SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax|tableoid)\b", re.IGNORECASE)
+MAX_TEXT_CHARACTERS = 64 << 20
+# libpg_query writes its tree recursively and never looks at the stack. A level of the tree takes at least two
+# characters ("+1") and about a hundred bytes of stack; a short text fits into the stack of any thread.
+_SHORT_CHARACTERS = 4096
+_STACK_BYTES, _STACK_BYTES_PER_CHARACTER = 8 << 20, 256
+# The kinds of nodes that change rows, with their tags; the first words of definitions.
+CHANGES = {"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE", "MergeStmt": "MERGE"}
+DEFINITIONS = {"CREATE", "ALTER", "DROP", "COMMENT", "TRUNCATE", "REFRESH", "REINDEX", "GRANT", "REVOKE", "REASSIGN"}
+_WITHOUT_MARKS = {"", "SELECT", "WITH", "VALUES", "DECLARE", "EXECUTE", "CALL", "NOTIFY", *CHANGES.values()}
+
+
+def parsed(parser: Callable[[str], list[Node]], text: str) -> list[Node]:
+    """Calls a function of pgparse so that no text overflows the stack. Raises its errors, and StatementTooComplex."""
+    try:
+        if len(text) <= _SHORT_CHARACTERS:
+            return parser(text)
+        return call_on_stack(_STACK_BYTES + _STACK_BYTES_PER_CHARACTER * len(text), parser, text)
+    except RecursionError:
+        raise StatementTooComplex("expressions and calls are nested too deep") from None
+    except MemoryError:
+        raise StatementTooComplex(f"there is no memory to parse a statement of {len(text)} characters") from None
+
+
+def part(node: Node) -> tuple[str, Node]:
+    """(kind, what it holds) of a node."""
+    (item,) = node.items()
+    return item
+
+
+def kind_of(node: Node | None) -> str:
+    """ "": there is no node."""
+    return next(iter(node)) if node else ""
+
+
+def text_of(node: Node) -> str:
+    """The text of a String node."""
+    value: str = node["String"].get("sval", "")
+    return value
+
+
+def names_of(nodes: list[Node]) -> list[str]:
+    """The parts of a dotted name, which is a list of String nodes; `*` at its end is "*"."""
+    return [node["String"].get("sval", "") if "String" in node else "*" for node in nodes]
+
+
+def query_of(values: list[Node], relation: Node | None = None) -> Node:
+    """SELECT values [FROM relation]"""
+    select = {"targetList": [{"ResTarget": {"val": value}} for value in values],
+              "limitOption": "LIMIT_OPTION_DEFAULT", "op": "SETOP_NONE"}
+    return {"SelectStmt": select | ({} if relation is None else {"fromClause": [{"RangeVar": relation}]})}
+
+
+def location_of(node: Any) -> int | None:
+    """Where a node begins, in the parser's text; None: nothing in it says so."""
+    if isinstance(node, list):
+        # the value before AT TIME ZONE is the second of two arguments
+        locations = (location for item in node if (location := location_of(item)) is not None)
+        return min(locations, default=None) if len(node) == 2 else next(locations, None)
+    if not isinstance(node, dict):
+        return None
+    begins = []
+    for name, value in node.items():
+        if name == "location":
+            if value >= 0:
+                begins.append(value)
+        elif isinstance(value, dict | list) and (location := location_of(value)) is not None:
+            begins.append(location)
+    # a location of 0 is left out like all zeros, but only a statement begins there
+    return min(begins, default=None)
+
+
+@dataclass
+class Statement:
+    """One statement. `start`: characters of the whole text before it."""
+
+    text: str
+    start: int = 0
+
+    def __post_init__(self) -> None:
+        match = _WORD.match(self.text)
+        self.word = match[0].upper() if match else ""        # the first one; "" if a parenthesis comes first
+
+    @cached_property
+    def _parsed(self) -> ParserText:
+        try:
+            return without_ours(self.text)
+        except QueryError as error:
+            characters = len(self.text.encode()[:error.position or 0].decode(errors="ignore"))
+            error.position, error.is_placed = self.start + characters + 1, True
+            raise
+
+    @cached_property
+    def node(self) -> Node:
+        """SyntaxFailure and StatementTooComplex, with the position in the whole text."""
+        import pgparse
+        grouped = long_sums.grouped(self._parsed.text)
+        if grouped is not None:
+            with suppress(pgparse.PGQueryError, StatementTooComplex):
+                trees = parsed(pgparse.parse, grouped[0])
+                long_sums.put_back(trees, grouped[1])
+                if len(trees) == 1:
+                    return trees[0]["stmt"]                  # type: ignore[no-any-return]
+        try:
+            trees = parsed(pgparse.parse, self._parsed.text)
+        except pgparse.PGQueryError as error:
+            raise self._failure(error) from None
+        if len(trees) != 1:
+            raise SyntaxFailure("one statement is expected here", position=self.start + 1)
+        node: Node = trees[0]["stmt"]
+        return node
+
+    def require_syntax(self) -> None:
+        """SyntaxFailure and StatementTooComplex, as of `node`."""
+        _ = self.node
+
+    @property
+    def kind(self) -> str:
+        """SelectStmt, InsertStmt, ..."""
+        return kind_of(self.node)
+
+    def inner(self, node: Node) -> Statement:
+        """A statement inside this one, as in EXPLAIN, with the text, locations and parameters of the whole."""
+        statement = Statement(self.text, self.start)
+        statement.word, statement.node = kind_of(node).removesuffix("Stmt").upper(), node
+        statement._parsed = self._parsed
+        return statement
+
+    @property
+    def is_select_into(self) -> bool:
+        """SELECT ... INTO table is CREATE TABLE ... AS."""
+        return self.kind == "SelectStmt" and "intoClause" in self.node["SelectStmt"]
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether the parser was given the text as it was written."""
+        return self._parsed.text is self.text
+
+    @cached_property
+    def asks_system_columns(self) -> bool:
+        """Whether it may name ctid, xmax or tableoid."""
+        return _SYSTEM_COLUMNS.search(self.text) is not None
+
+    @cached_property
+    def parameters(self) -> tuple[int | str, ...]:
+        """What $1, $2, ... stand for: indexes or names of the user's parameters."""
+        return self._parsed.parameters
+
+    def parameter_lists(self) -> Iterator[tuple[int, int, list[int]]]:
+        """(start, stop, numbers) of each list behind IN that holds only parameters."""
+        data = self._parsed.text.encode()
+        words = {start for kind, start, _ in sql_text.tokens(self._parsed.text) if kind == sql_text.WORD}
+        for match in _PARAMETER_LIST.finditer(data):
+            if match.start() in words:                       # and not inside a text or a comment
+                yield *match.span(1), [int(item.strip()[1:]) for item in match[1].split(b",")]
+
+    def with_parameters(self, parts: Iterable[tuple[int, int, int]], count: int) -> Statement:
+        """The statement with a parameter in place of some parts, (start, stop, number) of each, and with `count`
+        parameters in their order. All locations stay."""
+        data = bytearray(self._parsed.text.encode())
+        for start, stop, number in parts:
+            data[start:stop] = (b"$%d" % number).ljust(stop - start)
+        statement = Statement(self.text, self.start)
+        statement._parsed = replace(self._parsed, text=data.decode(), parameters=tuple(range(count)))
+        return statement
+
+    @property
+    def is_collection(self) -> bool:
+        """Whether it said COLLECTION where the tree has a table."""
+        return self._parsed.is_collection
+
+    def is_enforced(self, location: int) -> bool:
+        """Whether the constraint at `location` is enforced; NOT ENFORCED turns that off."""
+        return location not in self._parsed.not_enforced
+
+    @property
+    def as_of(self) -> dict[int, Node]:
+        """The moments of AS OF SYSTEM TIME, by the locations of the tables' names. SyntaxFailure."""
+        return self._moments if self._parsed.as_of else {}
+
+    @cached_property
+    def _moments(self) -> dict[int, Node]:
+        return {location: self._expression(start, text) for location, (start, text) in self._parsed.as_of.items()}
+
+    def _expression(self, start: int, text: bytes) -> Node:
+        import pgparse
+        word = b"SELECT "
+        padding = b" " * (start - len(word))                 # so that locations are those of the statement
+        try:
+            query = parsed(pgparse.parse, (padding + word + text).decode())[0]["stmt"]["SelectStmt"]
+        except pgparse.PGQueryError as error:
+            raise SyntaxFailure(f"AS OF SYSTEM TIME takes one moment: {error.message}",
+                                position=self.position(start)) from None
+        if "targetList" not in query:
+            raise SyntaxFailure("AS OF SYSTEM TIME takes a moment", position=self.position(start))
+        node: Node = query["targetList"][0]["ResTarget"]["val"]
+        return node
+
+    # ---------------------------------------------------------------- locations and positions
+
+    @cached_property
+    def tokens(self) -> list[tuple[str, int, int]]:
+        """(text, start, stop) of each token of the parser's text; of constants without the text."""
+        data = self._parsed.text.encode()
+        shown = (sql_text.WORD, sql_text.NAME, sql_text.MARK, sql_text.OPERATOR)
+        return [(data[start:stop].decode() if kind in shown else "", start, stop)
+                for kind, start, stop in sql_text.tokens(self._parsed.text)]
+
+    def words(self, longer_than: int = 0) -> Iterator[str]:
+        """The words and quoted names of the parser's text, as far as they are needed; `longer_than`: in bytes."""
+        data = self._parsed.text.encode()
+        return (data[start:stop].decode() for kind, start, stop in sql_text.tokens(self._parsed.text)
+                if stop - start > longer_than and kind in (sql_text.WORD, sql_text.NAME))
+
+    def position(self, location: int | None) -> int | None:
+        """The position that a location in the parser's text has in the whole text: characters from 1."""
+        if location is None:
+            return None
+        written = self._written(location)
+        if not self.text.isascii():
+            written = len(self.text.encode()[:written].decode(errors="ignore"))
+        return self.start + written + 1
+
+    def _written(self, location: int) -> int:
+        moves = self._parsed.moves
+        parsed, written = moves[bisect_right(moves, (location, 1 << 62)) - 1]
+        return written + location - parsed
+
+    def with_replaced(self, parts: Iterable[tuple[int, int, str]]) -> str:
+        """The user's text with some parts replaced: (start, stop, new text) of each, by locations."""
+        data = self.text.encode()
+        for start, stop, text in sorted(parts, reverse=True):
+            data = data[:self._written(start)] + text.encode() + data[self._written(stop):]
+        return data.decode()
+
+    def between(self, start: int, stop: int | None = None) -> str:
+        """The user's text between two locations."""
+        data = self.text.encode()
+        return data[self._written(start):None if stop is None else self._written(stop)].decode().strip()
+
+    def placed(self, error: QueryError) -> QueryError:
+        """Turns the location that an error of a binder has into a position in the whole text."""
+        if not error.is_placed:
+            error.position, error.is_placed = self.position(error.position), True
+            is_quoted = self.text[(error.position or 0) - self.start - 1:][:1] == '"'
+            if isinstance(error, UndefinedColumn) and is_quoted and "did you mean" not in str(error):
+                error.args = (f"{error}; write a text in single quotes: 'text'",)
+        return error
+
+    def _failure(self, error: Any) -> QueryError:
+        location = max(0, (error.position or 1) - 1)
+        text = self._parsed.text
+        location = location if text.isascii() else len(text[:location].encode())
+        hint = instead(self.text)
+        message = str(error.message).replace(MARK, ".")
+        if message.startswith("unterminated quoted string") or (
+                message.startswith("syntax error") and text.encode()[:location].endswith(b"'")):
+            message += "; write a quote within a text twice, or use a parameter"
+            hint = ""
+        kind = StatementTooComplex if "stack depth" in message or "memory exhausted" in message else SyntaxFailure
+        return self.placed(kind(f"{message}; PostgreSQL's SQL has: {hint}" if hint else message, position=location))
+
+
+def split(text: str) -> list[Statement]:
+    """The statements of a text; a comment alone is not a statement."""
+    if len(text) > MAX_TEXT_CHARACTERS:
+        raise StatementTooComplex(f"a statement may have {MAX_TEXT_CHARACTERS} characters, not {len(text)}")
+    if "\x00" in text:
+        raise SyntaxFailure("a statement may not contain the character U+0000")
+    try:
+        spans = sql_text.statements(text)
+    except UnicodeEncodeError as error:
+        raise CharacterNotInRepertoire("half a surrogate pair is not a character", position=error.start + 1) from None
+    statements = [Statement(text[start:stop], start) for start, stop in spans] if text.isascii() else _cut(text, spans)
+    # Drivers that put values into the text may send any character in a query or a change.
+    if MARK in text and any(MARK in one.text and one.word not in _WITHOUT_MARKS for one in statements):
+        raise SyntaxFailure("only queries and changes of rows may contain the character U+0001; write E'\\001'")
+    return statements
+
+
+def _cut(text: str, spans: list[tuple[int, int]]) -> list[Statement]:
+    """`spans` count bytes."""
+    data = text.encode()
+    result, characters, counted = [], 0, 0
+    for start, stop in spans:
+        characters, counted = characters + len(data[counted:start].decode()), start
+        result.append(Statement(data[start:stop].decode(), characters))
+    return result

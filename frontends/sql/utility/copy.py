@@ -1,0 +1,308 @@
+"""COPY: rows from a file into a table, and of a table or query into a file.
+
+    COPY t (a, b) FROM '/tmp/x.csv' (FORMAT csv, HEADER)          COPY t FROM 'x.tbl' DELIMITER '|'
+    COPY (SELECT ...) TO 'x.parquet' (FORMAT parquet)             COPY t TO 'x.csv' WITH CSV HEADER
+
+    COPY t FROM ? (FORMAT csv)           COPY (SELECT ... WHERE a = ?) TO ?
+    COPY t FROM 'x.csv.gz' (FORMAT auto, DATES dmy)          the format of the file is detected
+
+The options may be in parentheses or in PostgreSQL's older form. A path names a file on the machine of the database. A
+parameter may be a path or an open binary file; the shell passes STDIN and STDOUT as open files.
+"""
+from __future__ import annotations
+
+import io
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
+from contextvars import ContextVar
+from typing import IO, TYPE_CHECKING, Any
+
+from phantomdb.core.catalog.objects import View
+from phantomdb.core.query.errors import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidParameterValue,
+    QueryError,
+    SyntaxFailure,
+    UndefinedColumn,
+)
+from phantomdb.core.query.result import Result
+from phantomdb.core.query.transfer.batches import batches_of
+from phantomdb.core.query.transfer.export import appearing, export, write
+from phantomdb.core.query.transfer.files import FileFormat, encoding_named, nesting_checked, spooled
+from phantomdb.core.query.transfer.load import load_batches
+from phantomdb.core.roles import Role
+from phantomdb.frontends.sql.binding.names import table_of
+from phantomdb.frontends.sql.encodings import CODECS
+from phantomdb.frontends.sql.settings import is_true, options_of, text_of_constant
+from phantomdb.frontends.sql.syntax.extensions import MARK
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part, query_of, split, text_of
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.transfer.source import Form
+    from phantomdb.core.query.transfer.values import Batch
+    from phantomdb.core.values import Type
+    from phantomdb.frontends.sql.base_session import BaseSqlSession
+    from phantomdb.frontends.sql.parameters import Parameters
+
+_KINDS = {"text": "text", "csv": "csv", "jsonl": "jsonl", "ndjson": "jsonl", "json": "jsonl", "parquet": "parquet",
+          "arrow": "arrow", "excel": "excel", "auto": "auto", "binary": "binary"}
+_OPTIONS = {"format", "delimiter", "null", "header", "quote", "escape", "encoding", "freeze"}
+_FOUND_OUT = {"format", "delimiter", "null", "header", "quote", "encoding", "decimal", "dates", "skip", "sheet"}
+_FORCING = ("force_quote", "force_null", "force_not_null")       # these name columns
+_UNSUPPORTED = {"on_error", "default", "log_verbosity", "reject_limit"}
+
+# Set while a client's text runs: (path, whether it is read) -> the client's file, if it has sent or expects that one.
+client_files: ContextVar[Callable[[str, bool], IO[bytes] | None] | None] = ContextVar("client_files", default=None)
+
+
+def paths_of(text: str) -> list[tuple[str, bool]]:
+    """(path, whether it is read) of each COPY of the text that names one. SyntaxFailure."""
+    nodes = [part(statement.node)[1] for statement in split(text) if statement.word == "COPY"]
+    return [(node["filename"], "is_from" in node) for node in nodes
+            if not node.get("filename", MARK).startswith(MARK) and "is_program" not in node]
+
+
+def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+    """SyntaxFailure, FeatureNotSupported, InsufficientPrivilege, and what reading, writing and inserting raise."""
+    if "is_program" in node:
+        raise FeatureNotSupported("COPY with PROGRAM")
+    file, parameters = _file(statement, node.get("filename"), parameters)
+    if isinstance(file, str) and (open_file := client_files.get()) is not None:
+        file = open_file(file, "is_from" in node) or file
+    if isinstance(file, str):
+        sql.session.require(Role.ADMIN, "use files of the server")
+    form, (table, columns) = _stated(sql, node), _target(sql, node)
+    if table is not None and "is_from" in node:
+        with nullcontext(file) if isinstance(file, str) else spooled(
+                file, sql.session.engine.store.options.temporary_folder) as path:
+            return _load(sql, statement, table, columns, path, form)
+    if table is not None and table.is_flexible and form.kind == "jsonl" and not columns:
+        from phantomdb.core.query.transfer.documents import export_documents
+        with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
+            return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
+    count = sql.stream(_source(statement, table, columns, form), lambda rows: export(rows, file, form)
+                       if isinstance(file, str) else write(rows, file, form), parameters)
+    return Result(tag="COPY", row_count=count)
+
+
+def stream_of(sql: BaseSqlSession, statement: Statement) -> tuple[bool, bool, int] | None:
+    """(whether it reads, whether it is binary, number of columns) of COPY FROM STDIN or TO STDOUT; None for another
+    COPY. Raises what is wrong with the statement before any data."""
+    _, node = part(statement.node)
+    if "filename" in node:
+        return None
+    try:
+        form, (table, columns) = _stated(sql, node), _target(sql, node)
+        is_binary = form.kind not in ("text", "csv", "jsonl")
+        if table is not None and "is_from" in node:
+            _load_nothing(sql, statement, table, columns)
+            return True, is_binary, len(columns or _stored_names(table))
+        from phantomdb.frontends.sql.descriptions import describe
+        described = describe(sql, _source(statement, table, columns, form), ()).columns
+    except QueryError as error:
+        raise statement.placed(error) from None
+    if described is None:
+        raise FeatureNotSupported("COPY query must have a RETURNING clause")
+    return False, is_binary, len(described[0])
+
+
+def _load_nothing(sql: BaseSqlSession, statement: Statement, table: Table, columns: list[str]) -> None:
+    """Raises if the session may not load these columns, so that its client need not send the rows first."""
+    if not table.is_flexible:
+        names = columns or _stored_names(table)
+        load_batches(sql.session, table, names, _filtered(sql, statement, table, names, iter(())))
+
+
+def _stated(sql: BaseSqlSession, node: Node) -> FileFormat:
+    """The format that the options state. A client's own data is in its encoding."""
+    options, is_read = node.get("options", []), "is_from" in node
+    encoding = "UTF8" if "filename" in node else sql.session.settings.get("client_encoding", "UTF8")
+    form = _format(options, is_read, CODECS[encoding]) if _form_of(options) is None or not is_read else FileFormat(
+        "auto")
+    if form.kind == "auto" and not is_read:
+        raise InvalidParameterValue("FORMAT auto goes with COPY FROM")
+    return form
+
+
+def _target(sql: BaseSqlSession, node: Node) -> tuple[Table | None, list[str]]:
+    """The table, unless there is a query, and the columns that are named."""
+    columns = [text_of(item) for item in node.get("attlist", ())]
+    if "query" in node:
+        return None, columns
+    table = table_of(sql.names(), node["relation"])
+    for column in columns:
+        if table.column(column) is None and not table.is_flexible:
+            raise UndefinedColumn(f'column "{column}" of relation "{table.name}" does not exist', column=column)
+    return table, columns
+
+
+def _stored_names(table: Table) -> list[str]:
+    return [column.name for column in table.columns if column.generated is None]
+
+
+def _source(statement: Statement, table: Table | None, columns: list[str], form: FileFormat) -> Statement:
+    """The query of COPY TO. PostgreSQL's formats go by position and have no generated columns, as in COPY FROM."""
+    _, node = part(statement.node)
+    if table is None:
+        return statement.inner(node["query"])
+    names = _stored_names(table) if form.kind in ("text", "csv", "binary") else [one.name for one in table.columns]
+    fields: list[Node] = [{"A_Star": {}}] if table.is_flexible and not columns else [
+        {"String": {"sval": name}} for name in columns or names]
+    return statement.inner(query_of([{"ColumnRef": {"fields": [field]}} for field in fields], node["relation"]))
+
+
+def _file(statement: Statement, name: str | None, parameters: Parameters) -> tuple[str | IO[bytes], Parameters]:
+    """(path or open file, the parameters with None in its place)"""
+    if name is None and not parameters:
+        raise FeatureNotSupported("STDIN and STDOUT outside the shell; pass an open file as a parameter (FROM ?)")
+    if name is not None and not name.startswith(MARK):
+        return name, parameters
+    others: Any = dict(parameters) if isinstance(parameters, Mapping) else list(parameters)
+    if name is None:                                         # STDIN or STDOUT: the last one
+        file = others.popitem()[1] if isinstance(others, dict) else others.pop()
+    else:
+        key: Any = statement.parameters[int(name[1:]) - 1]
+        try:
+            file, others[key] = others[key], None
+        except LookupError:
+            file = None
+    if isinstance(file, str | os.PathLike):
+        return os.fspath(file), others
+    check_file(file)
+    return file, others
+
+
+def check_file(file: Any) -> None:
+    """DatatypeMismatch: it is not an open binary file."""
+    if not (hasattr(file, "read") or hasattr(file, "write")) or isinstance(file, io.TextIOBase):
+        raise DatatypeMismatch("COPY takes a path or an open binary file, not "
+                               f"{'a text file' if isinstance(file, io.TextIOBase) else type(file).__name__}")
+
+
+def _form_of(nodes: list[Node]) -> Form | None:
+    """What the options say of a file whose format is detected (FORMAT auto and excel). None: they define the format."""
+    from phantomdb.core.query.transfer.source import Form
+    kind = next((text_of_constant(node["DefElem"]["arg"]) for node in nodes
+                 if node["DefElem"]["defname"] == "format" and "arg" in node["DefElem"]), "text").lower()
+    if kind not in ("auto", "excel"):
+        return None
+    options = options_of(nodes, _FOUND_OUT, f"COPY with FORMAT {kind}")
+    header, skip = options.get("header"), options.get("skip")
+    if skip is not None and not skip.isdecimal():
+        raise InvalidParameterValue("COPY SKIP is a number of lines", position=location_of(nodes))
+    return Form("excel" if kind == "excel" else None, options.get("delimiter"), options.get("quote"),
+                options.get("null"), None if header is None else is_true(header, "HEADER"), options.get("encoding"),
+                None if skip is None else int(skip), options.get("decimal"), options.get("dates"), options.get("sheet"))
+
+
+def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list[str], path: str, form: FileFormat
+          ) -> Result:
+    _, node = part(statement.node)
+    detected = _form_of(node.get("options", []))
+    named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
+    if table.is_flexible and form.kind == "jsonl":
+        from phantomdb.core.query.transfer.source import Form
+        detected = Form("jsonl")
+    if detected is not None:
+        if "whereClause" in node or isinstance(named, View):
+            raise FeatureNotSupported("COPY ... WHERE into a collection, and COPY with a format that is detected with "
+                                      "WHERE or into a partition")
+        from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
+        from phantomdb.core.query.transfer.names import Name
+        schema = sql.session.catalog.schema_by_id(table.schema)
+        job = Import(path, detected, Name(schema.name, table.name), "append", columns, caller="copy")
+        done = Importer(sql, job, Quiet).run()
+        sql.notices += done.notes
+        return Result(tag="COPY", row_count=done.rows)
+    wanted = tuple(columns or _stored_names(table))
+    if not wanted and form.kind == "csv":
+        raise FeatureNotSupported("CSV for a table without columns is not supported; use the text or binary format")
+    if unknown := {*form.force_null, *form.force_not_null} - {"*", *wanted}:
+        raise UndefinedColumn(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
+    with nesting_checked():
+        if form.kind == "binary":
+            from phantomdb.core.query.transfer import binary_files
+            names: Sequence[str] = wanted
+            batches = binary_files.batches(path, names, _types(table, names), form.encoding)
+        else:
+            names, batches = batches_of(path, form, wanted, bool(columns))
+        batches = _filtered(sql, statement, table, names, batches)
+        if isinstance(named, View):
+            from phantomdb.frontends.sql.partitions.rows import checked
+            batches = checked(sql.session.catalog, named, table, dict(zip(names, _types(table, names), strict=True)),
+                              batches)
+        return Result(tag="COPY", row_count=load_batches(sql.session, table, names, batches))
+
+
+def _types(table: Table, names: Sequence[str]) -> list[Type]:
+    """FeatureNotSupported: one is a field of a collection."""
+    columns = [table.column(name) or table.column(name.lower()) for name in names]
+    if table.is_flexible or None in columns:
+        raise FeatureNotSupported(f'this COPY needs declared columns of "{table.name}"')
+    return [column.type for column in columns if column is not None]
+
+
+def _filtered(sql: BaseSqlSession, statement: Statement, table: Table, names: Sequence[str], batches: Iterator[Batch]
+              ) -> Iterator[Batch]:
+    """The rows for which the statement's WHERE holds. It may name the columns that the file has."""
+    condition = part(statement.node)[1].get("whereClause")
+    if condition is None:
+        return batches
+    from phantomdb.frontends.sql.utility.copy_conditions import kept_rows
+    return kept_rows(sql, statement, condition, table, dict(zip(names, _types(table, names), strict=True)), batches)
+
+
+def _format(nodes: list[Node], is_read: bool, encoding: str) -> FileFormat:
+    for node in nodes:
+        if (name := node["DefElem"]["defname"]) in _UNSUPPORTED:
+            raise FeatureNotSupported(f"COPY with {name.upper()}", position=location_of(node))
+    forced = {node["DefElem"]["defname"]: _columns_of(node) for node in nodes if node["DefElem"]["defname"] in _FORCING}
+    options = options_of([node for node in nodes if node["DefElem"]["defname"] not in _FORCING], _OPTIONS, "COPY")
+    if len(options) + len(forced) < len(nodes):
+        raise SyntaxFailure("conflicting or redundant options", position=location_of(nodes))
+    kind = _KINDS.get(options.get("format", "text").lower())
+    is_true(options.pop("freeze", "off"), "FREEZE")          # no effect: rows need no freezing here
+    if kind is None:
+        raise InvalidParameterValue(f'COPY format "{options["format"]}" not recognized', position=location_of(nodes))
+    if kind in ("jsonl", "parquet", "arrow", "binary") and (others := options.keys() - {"format"}):
+        raise InvalidParameterValue(f"COPY {min(others).upper()} goes with the formats text and csv")
+    is_csv = kind == "csv"
+    if not is_csv and options.keys() & {"quote", "escape"}:
+        raise InvalidParameterValue("COPY QUOTE and ESCAPE go with the format csv")
+    for name in forced:
+        if not is_csv:
+            raise FeatureNotSupported(f"COPY {name.upper()} with another format than csv")
+        if is_read == (name == "force_quote"):
+            raise FeatureNotSupported(f"COPY {'FROM' if is_read else 'TO'} with {name.upper()}")
+    form = FileFormat(kind, options.get("delimiter", "," if is_csv else "\t"),
+                      options.get("null", "" if is_csv else "\\N"), options.get("quote", '"'))
+    escape = options.get("escape", form.quote)
+    for what, text in (("delimiter", form.delimiter), ("quote", form.quote), ("escape", escape)):
+        if len(text) != 1 or text in "\r\n" or ord(text) > 127:
+            raise InvalidParameterValue(f"COPY {what} must be a single one-byte character")
+    if form.delimiter == form.quote and is_csv:
+        raise InvalidParameterValue("COPY delimiter and quote must be different")
+    if not is_csv and form.delimiter in "\\.abcdefghijklmnopqrstuvwxyz0123456789":
+        raise InvalidParameterValue(f'COPY delimiter cannot be "{form.delimiter}"')
+    if form.delimiter in form.null or "\n" in form.null or "\r" in form.null:
+        raise InvalidParameterValue("COPY null representation cannot hold the delimiter or a line break")
+    header = options.get("header", "off")
+    matches = header.lower() == "match"
+    encoding = encoding_named(options["encoding"]) if "encoding" in options else encoding
+    return FileFormat(kind, form.delimiter, form.null, form.quote, matches or is_true(header, "HEADER"), matches,
+                      encoding, escape != form.quote, escape, force_quote=forced.get("force_quote", ()),
+                      force_null=forced.get("force_null", ()), force_not_null=forced.get("force_not_null", ()))
+
+
+def _columns_of(node: Node) -> tuple[str, ...]:
+    """The columns that an option names, or *."""
+    argument = node["DefElem"].get("arg", {})
+    if "A_Star" in argument:
+        return ("*",)
+    if "List" not in argument:
+        raise InvalidParameterValue(f'argument to option "{node["DefElem"]["defname"]}" must be a list of column names',
+                                    position=location_of(node))
+    return tuple(map(text_of, argument["List"]["items"]))

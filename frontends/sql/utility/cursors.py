@@ -1,0 +1,217 @@
+"""Cursors: DECLARE, FETCH, MOVE and CLOSE.
+
+A cursor has the rows of the moment of DECLARE. It writes them to a temporary file, so that they may be more than memory
+holds and FETCH may go back to any of them. WITH HOLD keeps them after the transaction.
+
+    UPDATE ... WHERE CURRENT OF c        the row whose `ctid` the cursor keeps beside its columns
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from datetime import UTC, datetime
+from typing import Any, cast
+
+from phantomdb.core._ext.values import document
+from phantomdb.core.query.errors import (
+    CursorNotScrollable,
+    DuplicateCursor,
+    FeatureNotSupported,
+    InvalidCursorState,
+    NoActiveTransaction,
+    QueryError,
+    UndefinedCursor,
+)
+from phantomdb.core.query.result import Result, Row, RowStream, result_of
+from phantomdb.core.query.vector.arrow_values import encoder, item_decoder
+from phantomdb.core.query.vector.values import is_document
+from phantomdb.core.query.workspace import TemporaryRows, Workspace
+from phantomdb.core.values import Type
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
+
+PORTION_ROWS = 1000
+_BINARY, _NO_SCROLL, _HOLD = 0x1, 0x4, 0x20                  # of `options`, as in PostgreSQL's parsenodes.h
+
+
+class Cursor:
+    """The rows of a query, numbered from 1, and the current position."""
+
+    def __init__(self, stream: RowStream, workspace: Workspace, *, is_held: bool, is_scrollable: bool,
+                 table: str = "") -> None:
+        """`table`: the table whose rows the query gives, with their keys as the last column; "": another query."""
+        self.table = table
+        self.is_binary = False                               # whether a simple query of the protocol gets binary values
+        self.names, self.types, self.count = stream.names, stream.types, 0
+        self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
+        self.text, self._created = "", datetime.now(UTC)
+        self._file, self._portions = TemporaryRows(workspace), list[tuple[int, int]]()
+        self._read: tuple[int, list[Row]] = -1, []           # the portion that was read last
+        self._at = 0                                         # current row; 0, count + 1: outside
+        encode = _each([encoder(type_) if is_document(type_) else None for type_ in self.types])
+        while rows := stream.fetchmany(PORTION_ROWS):
+            self._portions.append(self._file.write(document.encode(encode(row)) for row in rows))
+            self.count += len(rows)
+
+    @property
+    def columns(self) -> tuple[tuple[str, ...], tuple[Type, ...]]:
+        """(names, types) of the rows that fetch() gives."""
+        return (self.names[:-1], self.types[:-1]) if self.table else (self.names, self.types)
+
+    def fetch(self, numbers: range) -> list[Row]:
+        """The rows that move() has named."""
+        rows = [self._row(number - 1) for number in numbers]
+        return [row[:-1] for row in rows] if self.table else rows
+
+    def listed(self) -> dict[str, object]:
+        """Its row in pg_cursors."""
+        return {"statement": self.text, "is_holdable": self._is_held, "is_binary": self.is_binary,
+                "is_scrollable": self._is_scrollable, "creation_time": self._created}
+
+    def outlives(self, is_committed: bool) -> bool:
+        """Whether the cursor stays open after the end of a transaction."""
+        self._is_lasting = self._is_lasting or (self._is_held and is_committed)
+        return self._is_lasting
+
+    def move(self, direction: str, how_many: int) -> range:
+        """Moves as FETCH does, and returns the numbers of the rows that FETCH gives. CursorNotScrollable."""
+        at, behind = self._at, self.count + 1
+        if direction == "FETCH_BACKWARD":
+            direction, how_many = "FETCH_FORWARD", -how_many
+        if direction == "FETCH_FORWARD" and how_many:
+            target = min(max(at + how_many, 0), behind)
+            forward, backward = range(at + 1, min(target + 1, behind)), range(at - 1, max(target - 1, 0), -1)
+            numbers = forward if how_many > 0 else backward
+        else:
+            wanted = how_many + (at if direction != "FETCH_ABSOLUTE" else behind if how_many < 0 else 0)
+            target = min(max(wanted, 0), behind)
+            numbers = range(target, target + (0 < target < behind))
+        if not self._is_scrollable and target <= at < behind:
+            raise CursorNotScrollable("cursor can only scan forward; declare it with SCROLL")
+        self._at = target
+        return numbers
+
+    def row_key(self) -> bytes | None:
+        """The key of the current row; None: the cursor is not on a row."""
+        return cast(bytes, self._row(self._at - 1)[-1]) if 0 < self._at <= self.count else None
+
+    def _row(self, index: int) -> Row:
+        portion = index // PORTION_ROWS
+        if portion != self._read[0]:
+            decode = _each([item_decoder(type_, False) if is_document(type_) else None for type_ in self.types])
+            self._read = portion, [tuple(decode(cast(list[Any], document.decode(data))))
+                                   for data in self._file.read(self._portions[portion])]
+        return self._read[1][index % PORTION_ROWS]
+
+
+def _each(converters: Sequence[Callable[[Any], Any] | None]) -> Callable[[Sequence[Any]], list[Any]]:
+    """A function that converts the values of a row. Only values of jsonb need it, whose null is not that of SQL."""
+    if not any(converters):
+        return list
+    return lambda row: [value if convert is None or value is None else convert(value)
+                        for value, convert in zip(row, converters, strict=True)]
+
+
+def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+    """DECLARE, FETCH, MOVE and CLOSE."""
+    kind, _ = part(statement.node)
+    handler = {"DeclareCursorStmt": _declare, "FetchStmt": _fetch, "ClosePortalStmt": _close}[kind]
+    return handler(sql, statement, node, parameters)
+
+
+def _declare(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+    """DECLARE name CURSOR FOR query. DuplicateCursor, NoActiveTransaction, and errors of the query."""
+    if node["options"] & _BINARY and not sql.configuration.converts_text:
+        raise FeatureNotSupported("BINARY cursors outside PostgreSQL's protocol", position=location_of(node["query"]))
+    declare(sql, node["portalname"], statement.inner(node["query"]), parameters, node["options"])
+    return Result(tag="DECLARE CURSOR")
+
+
+def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parameters, options: int = 0) -> Cursor:
+    """Opens a cursor. DuplicateCursor, NoActiveTransaction, and errors of the query."""
+    session = sql.session
+    if name in session.cursors:
+        raise DuplicateCursor(f'cursor "{name}" already exists')
+    is_held = bool(options & _HOLD)
+    if not is_held and not session.in_transaction:
+        raise NoActiveTransaction("DECLARE CURSOR can only be used in transaction blocks, or WITH HOLD")
+    query, table = _with_keys(sql, query, parameters)
+    cursor = sql.stream(query, lambda stream: Cursor(
+        stream, session.engine.workspace, is_held=is_held, is_scrollable=not options & _NO_SCROLL, table=table),
+        parameters)
+    cursor.is_binary, cursor.text = bool(options & _BINARY), query.text.rstrip()
+    if session.in_transaction or cursor.outlives(is_committed=True):
+        session.cursors[name] = cursor
+    return cursor
+
+
+# Clauses that make other rows of the table's rows.
+_OTHER_ROWS = frozenset("distinctClause groupClause havingClause valuesLists withClause intoClause".split())
+
+
+def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) -> tuple[Statement, str]:
+    """The query with the `ctid` of each row, and the name of its table; "": its rows are not those of one table."""
+    body: Node = query.node.get("SelectStmt", {})
+    sources = body.get("fromClause", [])
+    if len(sources) != 1 or "RangeVar" not in sources[0] or _OTHER_ROWS & body.keys() or "larg" in body:
+        return query, ""
+    key = {"ResTarget": {"val": {"ColumnRef": {"fields": [{"String": {"sval": "ctid"}}]}}}}
+    keyed = query.inner({"SelectStmt": {**body, "targetList": [*body.get("targetList", []), key]}})
+    keyed.asks_system_columns = True
+    relation = sources[0]["RangeVar"]
+    try:
+        sql.names().table(relation["relname"], relation.get("schemaname", ""))
+        sql.bind(keyed, parameters)
+    except QueryError:                                       # a view, an aggregate, parameters
+        return query, ""
+    return keyed, relation["relname"]
+
+
+def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> tuple[Statement, Parameters]:
+    """UPDATE or DELETE ... WHERE CURRENT OF, by the key of the row. UndefinedCursor, InvalidCursorState."""
+    kind, body = part(statement.node)
+    name, table = body["whereClause"]["CurrentOfExpr"]["cursor_name"], body["relation"]["relname"]
+    cursor = _find(sql, name)
+    if cursor.table != table:
+        raise InvalidCursorState(f'cursor "{name}" is not a simply updatable scan of table "{table}"')
+    key = cursor.row_key()
+    if key is None:
+        raise InvalidCursorState(f'cursor "{name}" is not positioned on a row')
+    number = len(statement.parameters) + 1
+    alias = body["relation"].get("alias", {}).get("aliasname", table)
+    same = {"A_Expr": {"kind": "AEXPR_OP", "name": [{"String": {"sval": "="}}],
+                       "lexpr": {"ColumnRef": {"fields": [{"String": {"sval": alias}}, {"String": {"sval": "ctid"}}]}},
+                       "rexpr": {"ParamRef": {"number": number}}}}
+    keyed = statement.inner({kind: {**body, "whereClause": same}})
+    keyed.asks_system_columns = True
+    if isinstance(parameters, Mapping):
+        keyed.parameters = (*statement.parameters, "")
+        return keyed, {**parameters, "": key}
+    keyed.parameters = (*statement.parameters, len(parameters))
+    return keyed, [*parameters, key]
+
+
+def _fetch(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+    """FETCH and MOVE. UndefinedCursor, CursorNotScrollable."""
+    cursor = _find(sql, node["portalname"])
+    numbers = cursor.move(node["direction"], node.get("howMany", 0))
+    if "ismove" in node:
+        return Result(tag="MOVE", row_count=len(numbers))
+    return result_of(*cursor.columns, cursor.fetch(numbers), "FETCH")
+
+
+def _close(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+    """CLOSE name, CLOSE ALL"""
+    if "portalname" not in node:
+        sql.session.cursors.clear()
+        return Result(tag="CLOSE CURSOR ALL")
+    _find(sql, node["portalname"])
+    del sql.session.cursors[node["portalname"]]
+    return Result(tag="CLOSE CURSOR")
+
+
+def _find(sql: BaseSqlSession, name: str) -> Cursor:
+    cursor = sql.session.cursors.get(name)
+    if not isinstance(cursor, Cursor):
+        raise UndefinedCursor(f'cursor "{name}" does not exist')
+    return cursor

@@ -1,0 +1,262 @@
+"""Statements that are neither queries, nor changes of rows, nor definitions: transactions, locks, upkeep.
+COPY, EXPLAIN, SET, prepared statements and cursors have modules of their own.
+
+A statement that PostgreSQL's parser knows, but no handler here, is refused by its first word.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING
+
+from phantomdb.core.catalog.objects import ForeignKey, Index, Table
+from phantomdb.core.query.errors import (
+    ActiveTransaction,
+    FeatureNotSupported,
+    NoActiveTransaction,
+    TransactionAborted,
+    UndefinedColumn,
+    UndefinedObject,
+    WrongObjectType,
+)
+from phantomdb.core.query.notices import warning
+from phantomdb.core.query.result import Result
+from phantomdb.core.roles import Role
+from phantomdb.frontends.sql import settings
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.binding.names import Names, table_of
+from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, part, text_of
+from phantomdb.frontends.sql.utility import prepared
+
+if TYPE_CHECKING:
+    from phantomdb.core.tables.rows import RowTransaction
+
+# LOCK TABLE: the modes up to ROW EXCLUSIVE, which other transactions may have at the same time; they lock nothing here.
+_WEAK_MODES = 3
+# Statements that a failed transaction still accepts.
+_ENDINGS = {"TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK", "TRANS_STMT_ROLLBACK_TO"}
+_OF_SAVEPOINTS = {"TRANS_STMT_SAVEPOINT", "TRANS_STMT_RELEASE", "TRANS_STMT_ROLLBACK_TO"}
+_ANALYZE_OPTIONS = {"verbose", "skip_locked", "buffer_usage_limit"}
+_VACUUM_OPTIONS = _ANALYZE_OPTIONS | {
+    "analyze", "full", "freeze", "disable_page_skipping", "index_cleanup", "process_main", "process_toast", "truncate",
+    "parallel", "skip_database_stats", "only_database_stats"}
+
+
+def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Result:
+    """Runs a statement, and raises its errors. FeatureNotSupported: it has no handler."""
+    kind, node = part(statement.node)
+    handler = _HANDLERS.get(kind)
+    if handler is None:
+        raise FeatureNotSupported(f"{statement.word} is not supported", position=0)
+    if sql.session.is_failed and node.get("kind") not in _ENDINGS:
+        raise TransactionAborted
+    return handler(sql, statement, node, parameters)
+
+
+# -------------------------------------------------------------------- transactions
+
+def _transaction(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
+    session, name = sql.session, node.get("savepoint_name", "")
+    if not session.in_transaction and node["kind"] in _OF_SAVEPOINTS:
+        raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
+    match node["kind"].removeprefix("TRANS_STMT_"):
+        case "BEGIN" | "START":
+            if session.in_transaction:
+                sql.notices.append(warning("there is already a transaction in progress", ActiveTransaction.sqlstate))
+            else:
+                settings.begin(session, node.get("options", []))
+            return Result(tag="BEGIN")
+        case "COMMIT" | "ROLLBACK" as word:
+            return _end(sql, word, is_chained="chain" in node)
+        case "SAVEPOINT":
+            session.savepoint(name)
+        case "RELEASE":
+            session.release(name)
+        case "ROLLBACK_TO":
+            session.rollback_to(name)
+            return Result(tag="ROLLBACK")
+        case _:
+            raise FeatureNotSupported("two-phase commit: PREPARE TRANSACTION, COMMIT PREPARED and ROLLBACK PREPARED",
+                                      position=node.get("location"))
+    return Result(tag=node["kind"].removeprefix("TRANS_STMT_"))
+
+
+def _end(sql: BaseSqlSession, word: str, *, is_chained: bool) -> Result:
+    """COMMIT and ROLLBACK. Chained: the next transaction begins at once, with the same modes."""
+    session = sql.session
+    if not session.in_transaction:
+        if is_chained:
+            raise NoActiveTransaction(f"{word} AND CHAIN can only be used in transaction blocks")
+        sql.notices.append(warning("there is no transaction in progress", NoActiveTransaction.sqlstate))
+    isolation, read_only = session.isolation, session.is_read_only
+    if word == "COMMIT" and session.in_transaction:
+        word = "ROLLBACK" if session.is_failed else word
+        session.commit()
+    else:
+        session.rollback()
+    if is_chained:
+        session.begin(isolation, read_only=read_only)
+    return Result(tag=word)
+
+
+def _set_constraints(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+    names = node.get("constraints")
+    if not sql.session.in_transaction:
+        sql.notices.append(warning("SET CONSTRAINTS can only be used in transaction blocks",
+                                   NoActiveTransaction.sqlstate))
+        return Result(tag="SET CONSTRAINTS")
+    which = None if names is None else {item for name in names for item in _constraints(sql, name["RangeVar"])}
+    sql.session.run(lambda rows: rows.pending.set_mode(which, "deferred" in node), writes=False)
+    return Result(tag="SET CONSTRAINTS")
+
+
+def _constraints(sql: BaseSqlSession, relation: Node) -> list[tuple[int, str]]:
+    """(table, name) of the constraints with a name. UndefinedObject; WrongObjectType: one cannot be deferred."""
+    names, name, position = sql.names(), relation["relname"], relation.get("location")
+    matches = []
+    for number in names.path(relation.get("schemaname", ""), position):
+        for table in names.catalog.relations(number):
+            if not isinstance(table, Table):
+                continue
+            constraints: list[ForeignKey | Index] = [*table.foreign_keys]
+            constraints += [index for index in table.indexes if index.is_constraint]
+            for item in constraints:
+                if item.name == name:
+                    if not item.is_deferrable:
+                        raise WrongObjectType(f'constraint "{name}" is not deferrable', position=position,
+                                              constraint=name)
+                    matches.append((table.id, name))
+    if not matches:
+        raise UndefinedObject(f'constraint "{name}" does not exist', position=position)
+    return matches
+
+
+def _lock(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+    """LOCK TABLE. All modes that lock do the same: they wait for each other, and the commit fails if another
+    transaction has written to the table meanwhile."""
+    from phantomdb.core.query.changes.locking import lock_table
+    names = sql.names()
+    tables = [table_of(names, relation["RangeVar"]) for relation in node["relations"]]
+    if not sql.session.in_transaction:
+        raise NoActiveTransaction("LOCK TABLE can only be used in transaction blocks")
+
+    def work(rows: RowTransaction) -> None:
+        for table in tables:
+            if node["mode"] <= _WEAK_MODES:
+                rows.fence(table.id)
+            else:
+                lock_table(sql.session, rows, table.id, waits="nowait" not in node)
+
+    sql.session.run(work, writes=False)
+    return Result(tag="LOCK TABLE")
+
+
+# -------------------------------------------------------------------- upkeep
+
+def _require_alone(sql: BaseSqlSession, what: str) -> None:
+    if sql.session.in_transaction:
+        raise ActiveTransaction(f"{what} cannot run inside a transaction block")
+
+
+def _discard(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+    what = node["target"].removeprefix("DISCARD_")
+    if what == "ALL":
+        _require_alone(sql, "DISCARD ALL")
+        settings.reset_all(sql.session, keeps_user=False)
+        sql.prepared.clear()
+        sql.session.cursors.clear()
+        sql.session.channels = frozenset()
+        sql.session.release_locks()
+    if what in ("ALL", "TEMP"):
+        sql.session.discard_temporary()
+    if what in ("ALL", "SEQUENCES"):
+        sql.session.sequence_values.clear()
+    return Result(tag=f"DISCARD {what}")
+
+
+def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+    """VACUUM and ANALYZE of the tables named, or else of all of the database."""
+    tag = "VACUUM" if "is_vacuumcmd" in node else "ANALYZE"
+    is_vacuum = tag == "VACUUM"
+    options = settings.options_of(node.get("options", []), _VACUUM_OPTIONS if is_vacuum else _ANALYZE_OPTIONS, tag)
+    if is_vacuum:
+        _require_alone(sql, "VACUUM")
+        sql.notices.append("VACUUM has nothing to do: old versions go when tables are compacted in the background")
+    names = sql.names()
+    tables = [_vacuumed(names, item["VacuumRelation"]) for item in node.get("rels", ())]
+    if not is_vacuum or settings.is_true(options.get("analyze", "off"), "analyze"):
+        from phantomdb.core.query.planning.statistics import analyze
+        schemas = names.catalog.schemas(names.database.id)
+        for table in tables or [item for schema in schemas for item in names.catalog.tables(schema.id)]:
+            analyze(sql.session, table.id)
+    return Result(tag=tag)
+
+
+def _vacuumed(names: Names, item: Node) -> Table:
+    """The table of an item. ANALYZE always takes all columns, whichever are named."""
+    table = table_of(names, item["relation"])
+    for name in map(text_of, item.get("va_cols", ())):
+        if table.column(name) is None:
+            raise UndefinedColumn(f'column "{name}" of relation "{table.name}" does not exist', column=name)
+    return table
+
+
+def _checkpoint(sql: BaseSqlSession, _statement: Statement, _node: Node, _parameters: Parameters) -> Result:
+    sql.session.require(Role.ADMIN, "CHECKPOINT")
+    sql.session.engine.store.flush()
+    return Result(tag="CHECKPOINT")
+
+
+def _copy(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+    from phantomdb.frontends.sql.utility import copy
+    return copy.run(sql, statement, node, parameters)
+
+
+def _explain(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+    from phantomdb.frontends.sql.explain import statement as explain
+    return explain.run(sql, statement, node, parameters)
+
+
+def _cursor(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+    from phantomdb.frontends.sql.utility import cursors
+    return cursors.run(sql, statement, node, parameters)
+
+
+def _notification(sql: BaseSqlSession, statement: Statement, _node: Node, _parameters: Parameters) -> Result:
+    from phantomdb.frontends.sql.utility import notifications
+    return notifications.run(sql, statement)
+
+
+def _do(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
+    """DO: runs a block, in a transaction of its own if none is open."""
+    options = {item["DefElem"]["defname"]: item["DefElem"]["arg"]["String"]["sval"] for item in node["args"]}
+    if options.get("language", "plpgsql") != "plpgsql":
+        raise FeatureNotSupported(f"DO in LANGUAGE {options['language']} is not supported")
+    if not sql.session.in_transaction:
+        from phantomdb.frontends.sql import texts
+        return texts.run_together(sql, [statement], is_kept=False, is_undone=False)
+    from phantomdb.frontends.sql.routines.run import run_block
+    run_block(sql, options["as"])
+    return Result(tag="DO")
+
+
+def _call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+    """A procedure, in a transaction of its own where there is none."""
+    from phantomdb.frontends.sql import texts
+    from phantomdb.frontends.sql.routines.run import run_call
+    if not sql.session.in_transaction:
+        return texts.run_together(sql, [statement], is_kept=False, is_undone=False, parameters=parameters)
+    return run_call(sql, statement, node, parameters)
+
+
+_Handler = Callable[[BaseSqlSession, Statement, Node, Parameters], Result]
+_HANDLERS: Mapping[str, _Handler] = {
+    "DoStmt": _do, "CallStmt": _call,
+    "TransactionStmt": _transaction, "ConstraintsSetStmt": _set_constraints, "LockStmt": _lock,
+    "VariableSetStmt": lambda sql, _, node, __: settings.run_set(sql.session, node, sql.notices),
+    "VariableShowStmt": lambda sql, _, node, __: settings.run_show(sql.session, node),
+    "PrepareStmt": prepared.run_prepare, "ExecuteStmt": prepared.run_execute, "DeallocateStmt": prepared.run_deallocate,
+    "DiscardStmt": _discard, "VacuumStmt": _vacuum, "CheckPointStmt": _checkpoint,
+    "ListenStmt": _notification, "UnlistenStmt": _notification, "NotifyStmt": _notification,
+    "CopyStmt": _copy, "ExplainStmt": _explain,
+    "DeclareCursorStmt": _cursor, "FetchStmt": _cursor, "ClosePortalStmt": _cursor}
