@@ -111,16 +111,16 @@ def processor_time(process: subprocess.Popen[str]) -> float:
 class Cluster:
     def __init__(self, folder: Path) -> None:
         self.processes: list[subprocess.Popen[str]] = []
-        self._folder, self._addresses = folder, list[str]()
+        self._folder, self.addresses = folder, list[str]()
 
     def add_node(self) -> None:
         self.processes.append(process := subprocess.Popen(
             [sys.executable, "-m", "phantomdb.cli", "serve", str(self._folder / str(len(self.processes))), "--port",
              "0", "--node-port", "0", "--log-level", "error",
-             *(["--join", self._addresses[0]] if self._addresses else [])], stdout=subprocess.PIPE, text=True))
+             *(["--join", self.addresses[0]] if self.addresses else [])], stdout=subprocess.PIPE, text=True))
         assert process.stdout
-        self._addresses.append([process.stdout.readline() for _ in range(2)][1].strip().rpartition("//")[2])
-        self._nodes = nodes_at(",".join(self._addresses))
+        self.addresses.append([process.stdout.readline() for _ in range(2)][1].strip().rpartition("//")[2])
+        self._nodes = nodes_at(",".join(self.addresses))
 
     def change(self, *order: object) -> None:
         """Returns when no group moves any more."""

@@ -46,6 +46,7 @@ class Processes:
         self.servers[number] = server = Server(
             self._folder / str(number), f"--node-port={node_port}", f"--peer-port={peer_port}",
             f"--zone={'abc'[(number - 1) % 3]}", *join,
+            "--retention-s=3600",                            # on a slow machine the subscriber resumes from far behind
             python=(sys.executable, dying_in_splits.__file__, str(self._folder)))
         self._stack.callback(lambda: server.process.returncode is None and server.kill())
 

@@ -1,0 +1,121 @@
+"""Large work on spread tables: a first GROUP BY, and a transaction whose coordinator gets kill -9.
+
+    python asv_bench/large.py group-by [--rows 1000000] [--nodes 3] [--folder DIR]
+    python asv_bench/large.py transaction [--megabytes 500] [--folder DIR]
+
+The first compares the processor time of all nodes with that of one server. The second kills the coordinator once while
+it sends its pieces, and once right after the decision. Its rows have 1,000 random bytes; memory is the peak of resident
+bytes since a node started.
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import re
+import subprocess
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+from scaling import Cluster, processor_time, started
+
+import phantomdb
+from phantomdb.core.errors import PhantomError
+
+GROUP_BY = "SELECT region, count(*), sum(amount) FROM sale GROUP BY region"
+ROWS_A_STATEMENT = 2000
+ROWS_A_COMMIT = 20_000
+REST_S = 5.0
+
+
+def used_s(cluster: Cluster) -> float:
+    return sum(map(processor_time, cluster.processes))
+
+
+def first_group_by(folder: Path, nodes: int, rows: int) -> tuple[float, float]:
+    """The processor time of all nodes for it, and what they use in as much time without it."""
+    with (started(folder, nodes, is_spread=nodes > 1) as cluster,
+          phantomdb.connect(f"phantomdb://{cluster.leader}") as db):
+        db.sql("CREATE TABLE sale (id bigint PRIMARY KEY, region int, amount bigint) PARTITION BY HASH (id)")
+        for first in range(1, rows + 1, ROWS_A_COMMIT):
+            db.sql("INSERT INTO sale SELECT n, n % 50, n FROM generate_series(?, ?) n",
+                   [first, min(rows, first + ROWS_A_COMMIT - 1)])
+        time.sleep(REST_S)
+        before, began = used_s(cluster), time.monotonic()
+        groups = db.sql(GROUP_BY).fetchall()
+        after, took_s = used_s(cluster), time.monotonic() - began
+        time.sleep(took_s)
+        if sum(total for _, _, total in groups) != rows * (rows + 1) // 2:
+            raise RuntimeError("the sums are wrong")
+        return after - before, used_s(cluster) - after
+
+
+def figure_of(process: subprocess.Popen[str], file: str, name: str) -> int:
+    return int(re.findall(rf"{name}:\s+(\d+)", Path(f"/proc/{process.pid}/{file}").read_text())[0])
+
+
+def write_blobs(url: str, rows: int) -> None:
+    with phantomdb.connect(url) as db, contextlib.suppress(PhantomError), db.transaction() as transaction:
+        for first in range(0, rows, ROWS_A_STATEMENT):
+            keys = list(range(first, min(rows, first + ROWS_A_STATEMENT)))
+            transaction.sql("INSERT INTO blob SELECT * FROM unnest(?::bigint[], ?::bytea[])",
+                            [keys, [os.urandom(1000) for _ in keys]])
+        transaction.kv.put(b"decided", b"yes")               # unlike the rows, it shows without a wait
+
+
+def rows_in(db: Any) -> int:
+    while True:
+        with contextlib.suppress(PhantomError):              # the groups elect, and finish what is decided
+            return int(db.sql("SELECT count(*) FROM blob").fetchone()[0])
+        time.sleep(1)
+
+
+def killed_transaction(folder: Path, megabytes: int, *, is_decided: bool) -> str:
+    with (started(folder, 3, is_spread=True) as cluster, ThreadPoolExecutor(1) as threads,
+          phantomdb.connect(f"phantomdb://{cluster.leader}") as db):
+        db.sql("CREATE TABLE blob (id bigint PRIMARY KEY, data bytea) PARTITION BY HASH (id)")
+        *others, coordinator = cluster.processes
+        written = figure_of(others[0], "io", "wchar")
+        writer = threads.submit(write_blobs, f"phantomdb://{cluster.addresses[-1]}", megabytes * 1000)
+        while not (db.kv.get(b"decided") if is_decided else
+                   figure_of(others[0], "io", "wchar") - written > megabytes * 500_000):
+            if writer.done():
+                raise RuntimeError(f"the transaction ended before the kill: {writer.result()}")
+            time.sleep(0.05)
+        peak, spilled = figure_of(coordinator, "status", "VmHWM"), figure_of(coordinator, "io", "wchar")
+        coordinator.kill()
+        if spilled < figure_of(others[0], "io", "wchar"):
+            raise RuntimeError("the transaction ran at another node")
+        if (count := rows_in(db)) != megabytes * 1000 * is_decided:
+            raise RuntimeError(f"{count} rows are there")
+        most = max(figure_of(process, "status", "VmHWM") for process in others)
+        return f"{count:,} | {peak * 1024 / 1e6:.0f} MB | {most * 1024 / 1e6:.0f} MB"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("what", choices=("group-by", "transaction"))
+    parser.add_argument("--rows", type=int, default=1_000_000)
+    parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--megabytes", type=int, default=500)
+    parser.add_argument("--folder", help="for the data; the folder of temporary files")
+    options = parser.parse_args()
+    if options.what == "group-by":
+        print("| nodes | processor time | as long at rest |\n|---|---|---|")
+        for nodes in (1, options.nodes):
+            with tempfile.TemporaryDirectory(dir=options.folder) as folder:
+                used, at_rest = first_group_by(Path(folder, "nodes"), nodes, options.rows)
+            print(f"| {nodes} | {used:.2f} s | {at_rest:.2f} s |", flush=True)
+        return
+    print("| killed | rows afterwards | memory of the coordinator | of the fullest other node |\n|---|---|---|---|")
+    for when, is_decided in (("while it sends its pieces", False), ("after the decision", True)):
+        with tempfile.TemporaryDirectory(dir=options.folder) as folder:
+            print(f"| {when} | {killed_transaction(Path(folder, 'nodes'), options.megabytes, is_decided=is_decided)} |",
+                  flush=True)
+
+
+if __name__ == "__main__":
+    main()
