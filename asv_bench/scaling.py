@@ -136,6 +136,8 @@ class Cluster:
 
     @property
     def leader(self) -> str:
+        if len(self.addresses) == 1:                         # a server alone is no cluster
+            return self.addresses[0]
         return str(next(node["address"] for node in ask(self._nodes, "status")["nodes"] if node["role"] == "leader"))
 
     def measure(self, load: Load, seconds: float) -> tuple[float, float, float]:
@@ -153,7 +155,8 @@ def started(folder: Path, count: int, *, is_spread: bool) -> Iterator[Cluster]:
     try:
         for _ in range(count):
             cluster.add_node()
-        cluster.until(lambda status: sum(node["role"] != "learner" for node in status["nodes"]) == count, "status")
+        if count > 1:
+            cluster.until(lambda status: sum(node["role"] != "learner" for node in status["nodes"]) == count, "status")
         if is_spread:
             cluster.until(lambda progress: progress["phase"] == "spread", "spread", None)
         with phantomdb.connect(f"phantomdb://{cluster.leader}") as db:

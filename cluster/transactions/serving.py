@@ -42,7 +42,8 @@ WAIT_S = 2.0                         # for a prepared transaction; then the coor
 FINISH_S = 0.1                       # how long a conflict may turn out to be only a finish that is on its way
 RETRY_S = 0.05
 MAP_S = 0.02                         # between two looks at the map
-LOST = "the transaction's locks were lost with a node of the cluster, and nothing of it was applied; run it again"
+LOST = ("the transaction's locks were lost, as a leader has changed or a node of the cluster was lost, and nothing of "
+        "it was applied; run it again")
 
 
 class Serving:

@@ -104,24 +104,29 @@ def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
         typer.echo(f"Node {node} is being drained; groups left: {held}." if held else
                    f"Node {node} is drained, and can be removed.")
     for one in balance["moves"]:
-        typer.echo(f"{'Moving' if one['target'] else 'Removing'} {_move_text(one)}.")
+        typer.echo(f"{_upper_first(_move_text(one))}.")
     for one in balance["splits"]:
-        typer.echo(f"Splitting {_split_text(one)}.")
+        typer.echo(f"{_upper_first(_split_text(one))}.")
     for reason in balance["waits"]:
         typer.echo(f"Held up: {reason}.")
     if balance["is_paused"]:
         typer.echo("Balancing is paused: phantomdb cluster balance --resume lets it go on.")
 
 
+def _upper_first(text: str) -> str:
+    return text[:1].upper() + text[1:]
+
+
 def _move_text(move: dict[str, Any]) -> str:
     from phantomdb.cli.output import size
 
-    return (f"group {move['group']}" + (f" from node {move['source']}" if move["source"] else "")
+    return (f"{'moving' if move['target'] else 'removing'} group {move['group']}"
+            + (f" from node {move['source']}" if move["source"] else "")
             + (f" to node {move['target']}, {size(move['copied'])} of {size(move['bytes'])}" if move["target"] else ""))
 
 
 def _split_text(split: dict[str, Any]) -> str:
-    return (f"group {split['group']} into {split['group']} and {split['new_group']}"
+    return (f"splitting group {split['group']} into {split['group']} and {split['new_group']}"
             + (", which elects its leader" if split["step"] == "electing" else ""))
 
 
