@@ -58,8 +58,8 @@ class LocalCommits:
     # ---- for one other thread --------------------------------------------------------------------
 
     def add(self, commit: SmallCommit, done: Done, needs_tick: bool) -> bool:
-        """The node's loop calls `done`, at the latest after hand_over(). `needs_tick`: the transaction has run without
-        one. False: this node does not lead the group."""
+        """Call hand_over() soon. The node's loop calls `done`, perhaps before that. `needs_tick`: the transaction has
+        run without one. False: this node does not lead the group."""
         group = commit.group
         if group not in self._leaderships:
             return False
