@@ -98,51 +98,6 @@ def test_a_copy_is_brought_forward(db: phantomdb.Database, key: str | None, coun
     assert by_copy(db, text) == [(102 - count, 114 - count)] and made(db) == 2
 
 
-def has_index(db: phantomdb.Database) -> bool:
-    with db.queries.vector.work() as connection:
-        return bool(connection.execute("SELECT 1 FROM duckdb_indexes()"))
-
-
-@pytest.mark.usefixtures("eager")
-def test_a_copy_that_keeps_changing_has_an_index_while_memory_has_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-                                                                       ) -> None:
-    monkeypatch.setattr(keeper, "INDEXED_ROWS", ROWS)
-    with phantomdb.open(tmp_path / "db", durability="none") as db:
-        fill(db)
-        assert by_copy(db) == TOTAL
-        for step in range(1, keeper.SEARCHES + 1):
-            assert not has_index(db)
-            db.sql("UPDATE t SET a = a + 1 WHERE id % 100 = 0")
-            assert ask(db) == [(ROWS, ROWS + 30 * step)]
-            tend(db)
-        assert has_index(db)
-    with phantomdb.open(tmp_path / "db", durability="none") as db:
-        db.sql("DELETE FROM t WHERE id % 100 = 0")
-        assert by_copy(db) == [(ROWS - 30, ROWS - 30)] and has_index(db)
-        monkeypatch.setattr(keeper, "INDEX_SHARE", 1e-6)
-        tend(db)
-        assert by_copy(db) == [(ROWS - 30, ROWS - 30)] and not has_index(db) and made(db) == 0
-
-
-def test_an_index_is_made_while_a_reader_sees_deleted_rows(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
-                                                           ) -> None:
-    monkeypatch.setattr(keeper, "INDEXED_ROWS", 0)
-    monkeypatch.setattr(keeper, "SEARCHES", 1)
-    db.queries.copies.all()[0].is_contended = True
-
-    def read(rows: Any) -> int:
-        first = rows.fetchmany(1)
-        for step in (1, 2):
-            db.sql("UPDATE t SET a = a + 1 WHERE id % 100 = 0")
-            assert ask(db) == [(ROWS, ROWS + 30 * step)]
-            tend(db)
-        return sum(a for (a,) in first + rows.fetchall())
-
-    assert session_of(db).stream("SELECT a FROM t, generate_series(1, 300) AS g(i)", read) == 300 * ROWS
-    db.sql("UPDATE t SET a = 1 WHERE id % 100 = 0")
-    assert by_copy(db) == TOTAL and has_index(db) and made(db) == 1 and db.stats()["column_copy_error"] is None
-
-
 def test_identities_of_rows() -> None:
     """The value for the long key is that of SipHash's reference implementation."""
     import pyarrow as pa

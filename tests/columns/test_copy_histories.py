@@ -168,9 +168,9 @@ def checked_history(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     for owner, name, value in ((keeper, "FEW_CHANGES", 100), (keeper, "PENDING_CHANGES", 30), (copy, "STEP_KEYS", 25),
                                (keeper, "UNUSED_CHANGES", -70), (changes, "KEPT_CHANGES", 20), (load, "FEW_ROWS", 0),
                                (making, "SMALL_BYTES", seed % 2 << 20), (files, "RESERVE_BYTES", 0),
-                               (copy, "LISTED_KEYS", 12), (keeper, "INDEXED_ROWS", 0), (keeper, "SEARCHES", seed % 4),
-                               (lookups, "MOST_CHANGED", 20), (row_lookups, "FEWEST_ROWS", 0),
-                               (row_lookups, "START_COST", 0), (row_lookups, "MATCH_COST", 1)):
+                               (copy, "LISTED_KEYS", 12), (lookups, "MOST_CHANGED", 20),
+                               (row_lookups, "FEWEST_ROWS", 0), (row_lookups, "START_COST", 0),
+                               (row_lookups, "MATCH_COST", 1)):
         monkeypatch.setattr(owner, name, value)
     history, ways = History(tmp_path / "db", seed), Counter[str]()
     scan, execute, row_keys = CopyReading.scan, DuckConnection.execute, lookups.row_keys
@@ -220,7 +220,6 @@ def test_dashboards_beside_writers(db: phantomdb.Database, monkeypatch: pytest.M
     """Transfers keep the sum, so a query that mixed two moments would show it."""
     monkeypatch.setattr(keeper, "FEW_CHANGES", ROWS)
     monkeypatch.setattr(keeper, "PENDING_CHANGES", 200)
-    monkeypatch.setattr(keeper, "INDEXED_ROWS", 0)
     is_over, failures = threading.Event(), list[BaseException]()
 
     def transfer(seed: int) -> None:

@@ -2,7 +2,6 @@
 
     fill            all rows of a snapshot
     bring_forward   DELETE the changed rows, INSERT those that still exist; then it stands at the later timestamp
-    set_index       an index on the rows' identities spares each DELETE its scan
     save            DuckDB's checkpoint, then the description
 
 A copy has no log, since it can be made again. After any failure it is discarded.
@@ -29,8 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
 
 STEP_KEYS = 50_000                   # changed rows that are in memory at a time
-LISTED_KEYS = 500                    # up to so many stand in the text of a DELETE, where the index can serve them
-PRUNED_KEYS = 2                      # zone maps find so few rows about as fast as an index
+LISTED_KEYS = 500                    # up to so many stand in the text of a DELETE, where all threads search for them
 
 
 @dataclass(slots=True)
@@ -52,7 +50,7 @@ class ColumnCopy:
     def __init__(self, description: Description, path: str | None, folder: CopyFolder | None) -> None:
         """`path`: of its file; None: it is in memory. `folder`: where it outlives the process, if it does."""
         (self.name, self.table, self.primary_key, self.secret, self.timestamp, self.row_count, self.dead_count,
-         self.is_indexed, self.columns) = description
+         self.columns) = description
         self.path, self.folder = path, folder
         self.alias = f"copy_{self.name.replace('-', '_')}"
         self.relation = f"{self.alias}.{self.alias}"         # a file of another copy has no such table
@@ -68,7 +66,6 @@ class ColumnCopy:
         self.is_contended = False
         self.served_count = 0
         self.lookup_columns: dict[ColumnKey, LookupColumn] = {}          # replaced without the lock, never changed
-        self.search_count = 0                                # of DELETEs that an index would have made faster
 
     @property
     def is_writable(self) -> bool:
@@ -123,7 +120,9 @@ class ColumnCopy:
                       ) -> None:
         """`keys`: all that changed up to the snapshot. Columns that the table has lost, or that a new value does not
         fit, leave the copy."""
-        self._withdraw()
+        if self.saved_timestamp is not None and self.folder is not None:
+            self.folder.withdraw(self.name)
+            self.saved_timestamp = None
         self.version += 1
         self.columns = {key: column for key, column in self.columns.items() if is_current(layout.table, key)}
         for start in range(0, len(keys), STEP_KEYS):
@@ -135,21 +134,7 @@ class ColumnCopy:
                 connection.execute(f"INSERT INTO {self.relation} BY NAME SELECT * FROM {connection.put(0, rows)}")
             self.row_count += rows.num_rows - deleted
             self.dead_count += deleted
-            self.search_count += deleted > PRUNED_KEYS and len(step) <= LISTED_KEYS
         self.timestamp = snapshot.timestamp
-
-    def set_index(self, connection: DuckConnection, *, is_wanted: bool) -> None:
-        self._withdraw()
-        self.attach(connection)
-        connection.execute(f"CREATE INDEX by_low ON {self.relation} (low)" if is_wanted else
-                           f"DROP INDEX {self.alias}.by_low")
-        self.is_indexed = is_wanted
-
-    def _withdraw(self) -> None:
-        """Call it before the file changes."""
-        if self.saved_timestamp is not None and self.folder is not None:
-            self.folder.withdraw(self.name)
-            self.saved_timestamp = None
 
     def _fitting(self, layout: TableLayout, keys: Sequence[bytes], records: Sequence[bytes | None]) -> pa.Table:
         while True:
@@ -177,7 +162,7 @@ class ColumnCopy:
         """Call it when the file is on disk, and so are the commits in it."""
         assert self.folder is not None
         self.folder.describe(Description(self.name, self.table, self.primary_key, self.secret, self.timestamp,
-                                         self.row_count, self.dead_count, self.is_indexed, self.columns))
+                                         self.row_count, self.dead_count, self.columns))
         self.saved_timestamp = self.timestamp
 
     def columns_for(self, layout: TableLayout, keys: Sequence[ColumnKey]) -> dict[ColumnKey, CopiedColumn] | None:

@@ -37,7 +37,6 @@ class Description(NamedTuple):
     timestamp: int
     row_count: int
     dead_count: int                  # rows that were deleted from it, and may still take space
-    is_indexed: bool
     columns: dict[ColumnKey, CopiedColumn]
 
 

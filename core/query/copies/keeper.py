@@ -43,10 +43,6 @@ FEW_CHANGES = 2000                   # ... but so many are always applied
 DEAD_SHARE = 0.5                     # of its rows; with more deleted ones it is written anew
 PENDING_CHANGES = 20_000             # more are applied without waiting for a query
 UNUSED_CHANGES = 100_000             # the feed is closed after these, and half as many as the copies have rows
-INDEXED_ROWS = 250_000               # a smaller copy is scanned for changed rows in the time of any statement
-SEARCHES = 8                         # scans for changed rows before a copy gets an index, which costs about 20
-INDEX_ROW_BYTES = 42                 # in DuckDB, for hashed identities; consecutive ones take 10
-INDEX_SHARE = 0.125                  # of query_memory_bytes, for all indexes; DuckDB cannot spill them
 TICK_S = 0.25
 SAVE_S = 30.0
 STOP_S = 10.0
@@ -305,8 +301,6 @@ class ColumnCopies:
         saves = saves and copy.folder is not None and copy.is_writable
         if until > copy.timestamp and (not count or count > PENDING_CHANGES or saves):
             self.catch_up(copy, until)
-        if not copy.is_discarded and copy.is_writable:
-            self._tend_index(copy)
         if copy.is_discarded:
             return
         if saves and copy.saved_timestamp != copy.timestamp:
@@ -322,16 +316,6 @@ class ColumnCopies:
             if self._is_worn(copy) and demand.making is None and copy.served_count >= demand.needed:
                 copy.served_count = 0
                 self._begin(copy.table, demand)
-
-    def _tend_index(self, copy: ColumnCopy) -> None:
-        """A copy whose rows keep changing here and there has an index, as long as memory has room for it."""
-        is_wanted = copy.is_indexed or (copy.search_count >= SEARCHES and copy.row_count >= INDEXED_ROWS)
-        rows = sum(other.row_count for other in self.all() if other.is_indexed or other is copy)
-        is_wanted &= rows * INDEX_ROW_BYTES <= self.store.options.query_memory_bytes * INDEX_SHARE
-        if is_wanted != copy.is_indexed:
-            copy.search_count = 0
-            with self.guarded(copy), self._work() as connection:
-                copy.set_index(connection, is_wanted=is_wanted)
 
     @staticmethod
     def _is_worn(copy: ColumnCopy) -> bool:
