@@ -45,7 +45,7 @@ class PhantomSource(DataSource):
         return "phantomdb"
 
     def schema(self) -> StructType:
-        fields = Client.of(self.options, READ_LEASE_S).schema(_query(self.options))
+        fields = Client.of(self.options, READ_LEASE_S).schema(f"SELECT * FROM {_source(self.options)}")
         schema = from_arrow_schema(pa.schema([(field.name, field.type if _is_known(field.type) else pa.string())
                                               for field in fields]), prefer_timestamp_ntz=True)
         # Sail cannot convert a StructType that has a timestamp, but takes Arrow's schema.
@@ -54,7 +54,7 @@ class PhantomSource(DataSource):
     def reader(self, schema: StructType) -> Reader:
         # Spark itself keeps the last reader of a data frame, with its filters, for queries that have none or others.
         takes_filters = self.options.get("push_filters", str(_is_sail())).lower() == "true"
-        return Reader(Client.of(self.options, READ_LEASE_S), _query(self.options), _arrow(schema), takes_filters)
+        return Reader(Client.of(self.options, READ_LEASE_S), _source(self.options), _arrow(schema), takes_filters)
 
     def writer(self, schema: StructType, overwrite: bool) -> Writer:
         return Writer(Client.of(self.options, WRITE_LEASE_S), _table(self.options), _arrow(schema), overwrite)
@@ -63,9 +63,9 @@ class PhantomSource(DataSource):
 class Reader(DataSourceReader):
     """It asks only for the columns of `schema`."""
 
-    def __init__(self, client: Client, query: str, schema: pa.Schema, takes_filters: bool) -> None:
-        self._client, self._query, self._schema, self._takes_filters = client, query, schema, takes_filters
-        stored = client.schema(query)
+    def __init__(self, client: Client, source: str, schema: pa.Schema, takes_filters: bool) -> None:
+        self._client, self._source, self._schema, self._takes_filters = client, source, schema, takes_filters
+        stored = client.schema(f"SELECT * FROM {source}")
         self._stored = {name: _column(stored, name) for name in schema.names}
         self._conditions: list[str] = []
 
@@ -81,7 +81,7 @@ class Reader(DataSourceReader):
         columns = ", ".join(f"{quoted(field.name)}{'' if _is_known(field.type) else '::text'} AS {quoted(name)}"
                             for name, field in self._stored.items())
         where = f" WHERE {' AND '.join(self._conditions)}" if self._conditions else ""
-        query = f"SELECT * FROM (SELECT {columns} FROM ({self._query}) AS q) AS q{where}"
+        query = f"SELECT * FROM (SELECT {columns} FROM {self._source}) AS q{where}"
         return list(map(InputPartition, self._client.tickets(query)))
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
@@ -153,12 +153,12 @@ def _table(options: Mapping[str, str]) -> tuple[str, str]:
     return schema, table
 
 
-def _query(options: Mapping[str, str]) -> str:
-    """Raises InvalidArgument."""
+def _source(options: Mapping[str, str]) -> str:
+    """What stands after FROM. Raises InvalidArgument."""
     if "query" not in options:
         source = ".".join(map(quoted, _table(options)))
     elif options.get("table") or options.get("path"):
         raise InvalidArgument('give a table or the option "query", not both')
     else:
         source = f"({options['query'].rstrip().rstrip(';')}\n) AS q"
-    return f"SELECT {options.get('columns', '*')} FROM {source}"
+    return f"(SELECT {options['columns']} FROM {source}) AS q" if "columns" in options else source

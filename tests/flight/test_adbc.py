@@ -203,16 +203,16 @@ def test_serve_speaks_tls_and_ends_although_a_client_does_not_read(tmp_path: Pat
                     "-keyout", key, "-out", certificate, "-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1"],
                    check=True, capture_output=True)
     with serving(tmp_path / "db", "--flight-port", "0", "--certificate", certificate, "--certificate-key", key,
-                 "--shutdown-timeout-s", "0") as (process, _):
+                 "--shutdown-timeout-s", "1") as (process, _):
         url = process.stdout.readline().split()[-1]
         assert url.startswith("grpc+tls://127.0.0.1:")
         with flight.connect(url, tls_root_certs=certificate.read_bytes()) as connection:
             info = connection.get_flight_info(flight.FlightDescriptor.for_command(flight_sql.pack(
-                "CommandStatementQuery", query="SELECT n FROM generate_series(1, 1000000000) n")))
+                "CommandStatementQuery", query="SELECT n, repeat('x', 999) FROM generate_series(1, 1000000000) n")))
             stream = connection.do_get(info.endpoints[0].ticket)
             assert stream.read_chunk().data["n"][0].as_py() == 1
             process.terminate()
-            assert process.wait() == 0
+            assert process.wait(PATIENCE_S) == 0
             with pytest.raises(flight.FlightError):
                 stream.read_all()
 

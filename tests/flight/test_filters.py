@@ -8,8 +8,10 @@ from decimal import Decimal
 import pytest
 from protocols import Server
 from pyspark.sql import datasource as spark
+from pyspark.sql.types import StringType, StructType
 
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.server import keys
 from phantomdb.spark import PhantomSource
 from phantomdb.spark.client import Client
 
@@ -51,3 +53,10 @@ def test_filters(server: Server) -> None:
         found = [number for part in reader.partitions() for batch in reader.read(part)
                  for number in batch["id"].to_pylist()]
         assert sorted(found) == ([1, 2, 3, 4] if expected is None else expected), filter_
+
+
+def test_a_role_reads_the_columns_that_it_was_granted(server: Server) -> None:
+    server.db.sql("CREATE ROLE clerk; GRANT SELECT (name) ON item TO clerk")
+    source = PhantomSource({"url": server.flight, "password": keys.add(server.folder, "ada", "clerk"), "table": "item"})
+    reader = source.reader(StructType().add("name", StringType()))
+    assert [batch.to_pylist() for part in reader.partitions() for batch in reader.read(part)] == [[{"name": "one"}]]

@@ -17,7 +17,7 @@ from phantomdb.core.errors import InvalidArgument, LimitExceeded, PhantomError
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import InvalidTransactionState, StatementCancelled, UndefinedDatabase
 from phantomdb.protocol import flight_sql
-from phantomdb.protocol.errors import ConnectionLost
+from phantomdb.protocol.errors import ConnectionLost, Unauthorized
 from phantomdb.server.admission.client import Client, Kind, Origin
 from phantomdb.server.admission.quotas import Capacity, Quota
 from phantomdb.server.callers import is_loopback
@@ -133,8 +133,11 @@ class Call:
         service.enter(self)
         try:
             self.caller = self.client.log_in(self.key)
-        except BaseException:
+        except BaseException as error:
             self.close()
+            if isinstance(error, Unauthorized) and not self.key:
+                raise Unauthorized("a key is needed, as the password or a bearer token; phantomdb keys add makes one"
+                                   ) from None
             raise
 
     def close(self) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 import json
 import queue
 import threading
+import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
@@ -116,6 +117,9 @@ class FlightPort(flight.FlightServerBase):                   # type: ignore[misc
 
     def close(self) -> None:
         self._is_serving.set()                               # the closed service refuses those who wait
+        for reference in weakref.getweakrefs(self):          # pyarrow would wait for gRPC again when the process ends
+            if isinstance(finalizer := reference.__callback__, weakref.finalize):
+                finalizer.atexit = False
         stopping = threading.Thread(target=self.shutdown, name="phantomdb-flight-end", daemon=True)
         stopping.start()
         stopping.join(CLOSING_S)
