@@ -23,17 +23,17 @@ from starlette.routing import BaseRoute
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend, installed
-from phantomdb.server import (
-    catalog, console, documents, failures, files, graphql, health, key_list, metrics, pages, sql, transactions, wires,
-)
+from phantomdb.server import console, failures, wires
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.backups import operations as backup
 from phantomdb.server.cluster import operations as cluster
 from phantomdb.server.cluster.relay import Relay
+from phantomdb.server.graphql import http as graphql
 from phantomdb.server.guard import Guard
-from phantomdb.server.openapi import with_description
-from phantomdb.server.operations import routes
 from phantomdb.server.options import ServerOptions
+from phantomdb.server.routes import catalog, documents, files, health, key_list, metrics, pages, sql, transactions
+from phantomdb.server.routes.openapi import with_description
+from phantomdb.server.routes.operations import routes
 from phantomdb.server.service import Service
 
 if TYPE_CHECKING:

@@ -129,7 +129,7 @@ def require_usable(options: ServerOptions) -> None:
         from phantomdb.core.backups.places import place_at
         place_at(options.backup_to)
     if options.graphql_operations is not None:
-        from phantomdb.server.graphql_operations import watched_operations
+        from phantomdb.server.graphql.stored import watched_operations
         watched_operations(Path(options.graphql_operations))
 
 

@@ -36,7 +36,7 @@ from phantomdb.server.admission.turns import Turn
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT, Callers
 from phantomdb.server.cluster.request_term import OnlyReads, in_term
 from phantomdb.server.failures import Forbidden
-from phantomdb.server.leases import Lease, Leases
+from phantomdb.server.routes.leases import Lease, Leases
 from phantomdb.server.users.allowances import Allowance, Allowances
 
 if TYPE_CHECKING:

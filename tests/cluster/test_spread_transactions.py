@@ -22,8 +22,8 @@ from phantomdb.core.errors import CommitUnknown, ForkedProcess, GroupUnavailable
 from phantomdb.core.query.errors import StatementCancelled
 from phantomdb.core.storage.spread.router import WouldBlock
 from phantomdb.core.tables import work
-from phantomdb.server.catalog import described
 from phantomdb.server.failures import status_of
+from phantomdb.server.routes.catalog import described
 
 ROWS = 40
 ADD = "UPDATE account SET balance = balance + ? WHERE id = ?"

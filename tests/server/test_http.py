@@ -18,10 +18,12 @@ from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
 from websockets.typing import Subprotocol
 
-from phantomdb.server import application, connections, graphql, graphql_socket, keys
+from phantomdb.server import application, connections, keys
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.callers import local_caller
 from phantomdb.server.failures import Forbidden
+from phantomdb.server.graphql import http as graphql
+from phantomdb.server.graphql import websocket
 
 Serve = Callable[..., Server]
 
@@ -75,7 +77,7 @@ def test_a_quiet_event_stream_is_kept_alive(serve: Serve, monkeypatch: pytest.Mo
 
 
 def test_pings_do_not_replace_connection_init(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(graphql_socket, "INIT_TIMEOUT_S", 0.2)
+    monkeypatch.setattr(websocket, "INIT_TIMEOUT_S", 0.2)
     with connect(f"{serve().url.replace('http', 'ws')}/graphql",
                  subprotocols=[Subprotocol("graphql-transport-ws")]) as line, pytest.raises(ConnectionClosed) as closed:
         until(lambda: line.send('{"type": "ping"}') or line.recv(PATIENCE_S) != '{"type":"pong"}')

@@ -13,7 +13,7 @@ from server_tools import Client, served
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.roles import Role
 from phantomdb.server import keys, watched_files
-from phantomdb.server.graphql_operations import watched_operations
+from phantomdb.server.graphql.stored import watched_operations
 
 DOCUMENT = """# the page of items
 query One($id: Int!) { itemById(id: $id) { ...Name ...Id } }

@@ -14,15 +14,15 @@ import pytest
 import uvicorn
 from graphql_tools import FLIGHTS
 from server_tools import Client, served
+from waiting import until
 from websockets.client import ClientProtocol
 from websockets.exceptions import ConnectionClosed
 from websockets.protocol import State
 from websockets.sync.client import ClientConnection, connect
 from websockets.typing import Subprotocol
 from websockets.uri import parse_uri
-from waiting import until
 
-from phantomdb.server import graphql_socket
+from phantomdb.server.graphql import websocket
 
 JSON, RESPONSE = "application/json", "application/graphql-response+json"
 INIT = {"type": "connection_init"}
@@ -172,7 +172,7 @@ ENDLESS = {"id": "1", "type": "subscribe", "payload": {"query": "subscription { 
 def test_what_breaks_the_protocol(client: Client, monkeypatch: pytest.MonkeyPatch, messages: list[Any], code: int
                                   ) -> None:
     if not messages:
-        monkeypatch.setattr(graphql_socket, "INIT_TIMEOUT_S", 0.1)
+        monkeypatch.setattr(websocket, "INIT_TIMEOUT_S", 0.1)
     with raw(client) as peer:
         peer.send(*messages)
         assert peer.closed() == code

@@ -11,7 +11,7 @@ from starlette.responses import Response
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.query.session_state import require
 from phantomdb.core.roles import Role
-from phantomdb.server.operations import Call, HttpOperation, json_response
+from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 if TYPE_CHECKING:
     from phantomdb.server.backups.schedule import Schedule

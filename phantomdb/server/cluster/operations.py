@@ -11,7 +11,7 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.query.session_state import require
 from phantomdb.core.roles import Role
 from phantomdb.server.cluster.status import Status
-from phantomdb.server.operations import Call, HttpOperation, json_response
+from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 
 class TransferRequest(msgspec.Struct, forbid_unknown_fields=True):

@@ -23,11 +23,11 @@ from pymongo.errors import PyMongoError
 from starlette.responses import Response
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.server.document_files import MEDIA_TYPES, write_documents
 from phantomdb.server.failures import Invalid, NotFound, RequestError
-from phantomdb.server.operations import JSON, Call, HttpOperation
-from phantomdb.server.pages import Pages
-from phantomdb.server.streams import Pieces, streamed, wanted
+from phantomdb.server.routes.document_files import MEDIA_TYPES, write_documents
+from phantomdb.server.routes.operations import JSON, Call, HttpOperation
+from phantomdb.server.routes.pages import Pages
+from phantomdb.server.routes.streams import Pieces, streamed, wanted
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session

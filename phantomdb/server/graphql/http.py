@@ -9,7 +9,7 @@
 
     POST [request, request, ...]              application/json: a list of answers, each as if it had come alone
 
-The GraphQL frontend writes the bytes of the answer. graphql_socket.py serves WebSockets on the same path.
+The GraphQL frontend writes the bytes of the answer. websocket.py serves WebSockets on the same path.
 """
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.server import failures
 from phantomdb.server.failures import RequestError, WrongMediaType
-from phantomdb.server.graphql_requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
-from phantomdb.server.graphql_socket import GraphqlSocket
+from phantomdb.server.graphql.requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
+from phantomdb.server.graphql.websocket import GraphqlSocket
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.frontend import GraphqlResult

@@ -9,7 +9,7 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb import __version__
-from phantomdb.server.operations import JSON, Call, HttpOperation
+from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 _REFERENCE = "#/components/schemas/{name}"
 

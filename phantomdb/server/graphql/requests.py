@@ -72,7 +72,7 @@ class GraphqlRequests:
         self._service, self._options, self._timeout_s = service, service.options, service.limits.request_timeout_s
         self._stored = None
         if self._options.graphql_operations is not None:
-            from phantomdb.server.graphql_operations import watched_operations
+            from phantomdb.server.graphql.stored import watched_operations
             self._stored = watched_operations(Path(self._options.graphql_operations))
         self._readers = Readers(ThreadPoolExecutor(READERS, "phantomdb-subscriptions"), READERS)
 

@@ -9,7 +9,7 @@ from starlette.responses import Response
 
 from phantomdb.core.query.session import Session
 from phantomdb.server.failures import WrongMediaType
-from phantomdb.server.operations import Call, HttpOperation, json_response
+from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 MEDIA_TYPE = "application/octet-stream"
 

@@ -14,10 +14,10 @@ from starlette.responses import Response
 
 from phantomdb.core.query.errors import InvalidTransactionState
 from phantomdb.core.query.transfer.export import write as transfer
-from phantomdb.server.json_values import converted, encode, lines
-from phantomdb.server.operations import JSON, Call, HttpOperation
-from phantomdb.server.pages import Pages
-from phantomdb.server.streams import BATCH_ROWS, FORMS, Pieces, streamed, wanted
+from phantomdb.server.routes.json_values import converted, encode, lines
+from phantomdb.server.routes.operations import JSON, Call, HttpOperation
+from phantomdb.server.routes.pages import Pages
+from phantomdb.server.routes.streams import BATCH_ROWS, FORMS, Pieces, streamed, wanted
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream

@@ -18,7 +18,7 @@ from phantomdb.core.activity.backends import Backends
 from phantomdb.core.query.session_state import require
 from phantomdb.core.roles import Role
 from phantomdb.server.admission.counters import BOUNDS_S
-from phantomdb.server.operations import Call, HttpOperation
+from phantomdb.server.routes.operations import Call, HttpOperation
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service

@@ -8,7 +8,7 @@ from starlette.responses import Response
 
 from phantomdb.core.errors import DatabaseClosed
 from phantomdb.server.failures import RequestError
-from phantomdb.server.operations import Call, HttpOperation, json_response
+from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 
 class Health(msgspec.Struct):

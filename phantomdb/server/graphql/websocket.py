@@ -25,7 +25,7 @@ from phantomdb.core.tables.subscription import Subscription
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.client import OK
 from phantomdb.server.failures import RateLimited, code_of
-from phantomdb.server.graphql_requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
+from phantomdb.server.graphql.requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription

@@ -18,7 +18,7 @@ from starlette.responses import Response, StreamingResponse
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.transfer.files import FileFormat
 from phantomdb.server.failures import NotAcceptable, code_of
-from phantomdb.server.operations import Call
+from phantomdb.server.routes.operations import Call
 from phantomdb.server.service import Flow, left
 
 if TYPE_CHECKING:

@@ -15,10 +15,10 @@ from phantomdb.core._ext.values import document
 from phantomdb.core.query.result import RowStream
 from phantomdb.core.query.transfer.export import write
 from phantomdb.core.values import ANY, TEXT
-from phantomdb.server.streams import BATCH_ROWS, CSV, EXCEL, FOR_PEOPLE, FORMS, LINES
+from phantomdb.server.routes.streams import BATCH_ROWS, CSV, EXCEL, FOR_PEOPLE, FORMS, LINES
 
 if TYPE_CHECKING:
-    from phantomdb.server.streams import Pieces
+    from phantomdb.server.routes.streams import Pieces
 
 MEDIA_TYPES = (LINES, FOR_PEOPLE, CSV, EXCEL)
 SIGN_BATCHES = 50                        # batches between two keep-alives while spooling

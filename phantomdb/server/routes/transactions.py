@@ -20,12 +20,12 @@ from phantomdb.core.storage.transactions import Isolation
 from phantomdb.server import failures
 from phantomdb.server.failures import NotFound
 from phantomdb.server.node.receipts import TokenReceipt
-from phantomdb.server.operations import Call, HttpOperation, json_response
+from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 from phantomdb.server.service import left
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session
-    from phantomdb.server.leases import Lease, Outcome
+    from phantomdb.server.routes.leases import Lease, Outcome
 
 
 class Begin(msgspec.Struct, forbid_unknown_fields=True):

@@ -14,8 +14,8 @@ from phantomdb.core.catalog.system.written import default_of, index_part
 from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.query.functions.quoting import quote_ident
 from phantomdb.core.query.planning.counts import row_count
-from phantomdb.server.json_values import encode
-from phantomdb.server.operations import JSON, Call, HttpOperation
+from phantomdb.server.routes.json_values import encode
+from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 if TYPE_CHECKING:
     from phantomdb.core.query.session import Session

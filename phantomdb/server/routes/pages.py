@@ -19,7 +19,7 @@ from starlette.responses import Response
 
 from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.failures import NotFound
-from phantomdb.server.operations import JSON, Call, HttpOperation
+from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.service import Flow, left
 
 if TYPE_CHECKING:

@@ -1,0 +1,1 @@
+"""The routes of HTTP, and the forms of their answers."""
