@@ -13,13 +13,13 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.upkeep import NO_UPKEEP
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError
-from phantomdb.core.instead import DATABASE, KEY_VALUE, hide, lead, missing
+from phantomdb.core.hints import DATABASE, KEY_VALUE, hide, lead, missing
 from phantomdb.core.instance import KV_PREFIX, Use, use
-from phantomdb.core.storage.transactions import Isolation, run
 from phantomdb.core.options import Options
 from phantomdb.core.resource import Resource
 from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role, claims_text, role_named
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
+from phantomdb.core.storage.transactions import Isolation, run
 from phantomdb.core.transactions import Transaction
 
 if TYPE_CHECKING:
@@ -214,10 +214,10 @@ class Database(Resource):
         `data` may also be the path of a file. Its format is detected, or set with the options of `phantomdb import`:
         load("sale", "sale.csv.gz", dates="dmy"). A guess is reported as a FileGuess warning."""
         if isinstance(data, str | os.PathLike):
-            from phantomdb.core.query.transfer.importing import Importer, Quiet, load_path
+            from phantomdb.core.files.importing import Importer, Quiet, load_path
             return load_path(lambda job: Importer(self.frontend("sql"), job, Quiet).run(), table, os.fspath(data),
                              columns, schema, create, form)
-        from phantomdb.core.query.transfer.load import load, new_table
+        from phantomdb.core.files.load import load, new_table
         if create:
             data, definition = new_table(table, data, columns, schema)
             self.sql(definition)

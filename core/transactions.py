@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.instead import hide
+from phantomdb.core.hints import hide
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 
 if TYPE_CHECKING:

@@ -10,19 +10,24 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import *
 from phantomdb.core.query.errors import *
-from phantomdb.protocol.errors import (
-    AnswerLost as AnswerLost, CallTooLarge as CallTooLarge, ConnectionLost as ConnectionLost, FileLost as FileLost,
-    NodeRemoved as NodeRemoved, NotSendable as NotSendable, NumberTaken as NumberTaken, Overloaded as Overloaded,
-    TransactionLost as TransactionLost, Unauthorized as Unauthorized,
-)
+from phantomdb.protocol.errors import AnswerLost as AnswerLost
+from phantomdb.protocol.errors import CallTooLarge as CallTooLarge
+from phantomdb.protocol.errors import ConnectionLost as ConnectionLost
+from phantomdb.protocol.errors import FileLost as FileLost
+from phantomdb.protocol.errors import NodeRemoved as NodeRemoved
+from phantomdb.protocol.errors import NotSendable as NotSendable
+from phantomdb.protocol.errors import NumberTaken as NumberTaken
+from phantomdb.protocol.errors import Overloaded as Overloaded
+from phantomdb.protocol.errors import TransactionLost as TransactionLost
+from phantomdb.protocol.errors import Unauthorized as Unauthorized
 
 _DOCUMENTS = "phantomdb.frontends.document.errors"
-_ELSEWHERE = {"EmbeddedOnly": "phantomdb.client.upkeep", "FileGuess": "phantomdb.core.query.transfer.importing",
+_ELSEWHERE = {"EmbeddedOnly": "phantomdb.client.upkeep", "FileGuess": "phantomdb.core.files.importing",
               "RequestError": "phantomdb.frontends.graphql.errors", "WrongServerKey": "phantomdb.protocol.curve"}
 
 if TYPE_CHECKING:
     from phantomdb.client.upkeep import EmbeddedOnly as EmbeddedOnly
-    from phantomdb.core.query.transfer.importing import FileGuess as FileGuess
+    from phantomdb.core.files.importing import FileGuess as FileGuess
     from phantomdb.frontends.document.errors import *
     from phantomdb.frontends.graphql.errors import RequestError as RequestError
     from phantomdb.protocol.curve import WrongServerKey as WrongServerKey

@@ -15,7 +15,7 @@ import pytest
 OPENING = {
     "": "core",
     "core": """
-        _ext catalog database declarations errors instance instead machine options resource roles shortcuts
+        _ext catalog database declarations errors hints instance machine options resource roles shortcuts
         standard_files stopping storage transactions""",
     "core._ext": "dataclass storage",
     "core._ext.storage": """

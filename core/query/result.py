@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core._ext.rows.result_fields import ResultFields
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.instead import RESULT, hide, lead
+from phantomdb.core.hints import RESULT, hide, lead
 from phantomdb.core.values import Type
 
 if TYPE_CHECKING:

@@ -23,7 +23,7 @@ from phantomdb.core.catalog.constraints import create_index, drop_index
 from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors import LimitExceeded
-from phantomdb.core.instead import COLLECTION, lead
+from phantomdb.core.hints import COLLECTION, lead
 from phantomdb.core.query.errors import UniqueViolation
 from phantomdb.core.query.planning.counts import FEW_ROWS, row_count
 from phantomdb.frontends.document.calls import bulk, parts

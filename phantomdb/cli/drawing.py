@@ -134,8 +134,8 @@ def markdown(result: Rows) -> str:
 
 
 def _file(kind: str, result: Rows) -> str:
-    from phantomdb.core.query.transfer.export import write
-    from phantomdb.core.query.transfer.files import FileFormat
+    from phantomdb.core.files.export import write
+    from phantomdb.core.files.files import FileFormat
     from phantomdb.core.query.result import result_of
     file = io.BytesIO()
     write(result_of(result.names, result.types, list(map(tuple, result.rows))), file,

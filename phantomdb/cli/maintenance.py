@@ -9,8 +9,17 @@ import typer
 
 import phantomdb
 from phantomdb.cli.exit_status import EXIT_FAILED, fail
-from phantomdb.cli.output import (Facts, cell, console, folder_bytes, print_facts, print_json, print_table, progress,
-                                  size)
+from phantomdb.cli.output import (
+    Facts,
+    cell,
+    console,
+    folder_bytes,
+    print_facts,
+    print_json,
+    print_table,
+    progress,
+    size,
+)
 from phantomdb.core.errors import InvalidArgument, PhantomError
 
 KEPT_S = 3.2e9                           # a hundred years
@@ -114,7 +123,7 @@ def restore(backup: Path, folder: Path, moment: str | None) -> None:
         _open_backup(folder).close()
         console().print(f"{backup} is copied to {folder.absolute()}", markup=False)
         return
-    from phantomdb.core.earlier import restore_as_of
+    from phantomdb.core.restore import restore_as_of
     as_of = time_of(moment)
     with _open_backup(backup) as db:
         restore_as_of(db, folder.absolute(), as_of)

@@ -62,7 +62,7 @@ class Shell(ShellState):
         """Run the lines of a file."""
         if self.include_depth >= INCLUDES_MAX:
             raise CommandError(f"\\i: more than {INCLUDES_MAX} nested files")
-        from phantomdb.core.query.transfer.scripts import opened_script
+        from phantomdb.core.files.scripts import opened_script
         before = self.scanner, self.data, self.is_script
         self.scanner, self.data, self.is_script = StatementScanner(), None, True
         self.include_depth += 1
@@ -100,7 +100,7 @@ def run_shell(target: str, *, commands: Sequence[str], format_name: str, read_on
 
 def piped_lines() -> Iterator[str]:
     """Standard input as it arrives. Raises CommandError if it is not UTF-8, or UTF-16 as PowerShell writes it."""
-    from phantomdb.core.query.transfer.encodings import wide_encoding
+    from phantomdb.core.files.encodings import wide_encoding
     peek = getattr(getattr(sys.stdin, "buffer", None), "peek", None)
     if peek is not None and (encoding := wide_encoding(peek(4096))) and isinstance(sys.stdin, io.TextIOWrapper):
         sys.stdin.reconfigure(encoding=encoding, errors="strict")

@@ -20,10 +20,10 @@ from phantomdb.cli.output import print_table, row_progress
 from phantomdb.cli.targets import opened
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.query.transfer.export import PACKED, appearing, packing, write_named
-from phantomdb.core.query.transfer.files import FileFormat
-from phantomdb.core.query.transfer.importing import Import, Importer, rows_text
-from phantomdb.core.query.transfer.names import Name
+from phantomdb.core.files.export import PACKED, appearing, packing, write_named
+from phantomdb.core.files.files import FileFormat
+from phantomdb.core.files.importing import Import, Importer, rows_text
+from phantomdb.core.files.names import Name
 
 if TYPE_CHECKING:
     from phantomdb.client.database import RemoteDatabase
@@ -38,7 +38,7 @@ RATED_ROWS = 1000                        # with fewer rows, start-up time distor
 def format_of(path: str, kind: str | None, *, delimiter: str | None = None, null: str | None = None,
               quote: str = '"', header: bool | None = None, encoding: str = "utf-8") -> FileFormat:
     """The file's format, from the options or else from its extension. Raises InvalidArgument."""
-    from phantomdb.core.query.transfer.files import encoding_named
+    from phantomdb.core.files.files import encoding_named
     packed = Path(path).suffix.lower() in PACKED
     suffix = Path(Path(path).stem if packed else path).suffix.lower()
     name = kind or _SUFFIXES.get(suffix)
@@ -76,7 +76,7 @@ def pace(rows: int, size_bytes: int, seconds: float) -> str:
 
 def table_name(path: str) -> str:
     """A table name from a file name: my flights-2013.csv.gz becomes my_flights_2013."""
-    from phantomdb.core.query.transfer.recognition import COMPRESSED
+    from phantomdb.core.files.recognition import COMPRESSED
     stem = Path(path).stem if Path(path).suffix.lower() in COMPRESSED else path
     return re.sub(r"\W+", "_", Path(stem).stem.lower()).strip("_") or "imported"
 
@@ -91,8 +91,9 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
                                         tables=() if job.form.sheet else tables))
         return
     import typer
-    from phantomdb.core.query.transfer.files import opened as opened_file
-    from phantomdb.core.query.transfer.recognition import kind_of
+
+    from phantomdb.core.files.files import opened as opened_file
+    from phantomdb.core.files.recognition import kind_of
     if Path(target).is_file() and not Path(job.path).is_file() and job.path != "-":
         raise InvalidArgument(f"{target} is a file, and the database comes first: phantomdb import {job.path} {target}")
     with _spooled(job.path) as job.path, opened_file(job.path) as file, opened(_target(target, job)) as db:
@@ -132,7 +133,7 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
 
 def _tables_of(job: Import) -> list[str]:
     """The tables to import from a SQLite database, each under its own name; empty for other files."""
-    from phantomdb.core.query.transfer import sqlite_files
+    from phantomdb.core.files import sqlite_files
     with open(job.path, "rb") as file:
         if file.read(len(sqlite_files.MAGIC)) != sqlite_files.MAGIC:
             return []
@@ -149,7 +150,7 @@ def _target(target: str, job: Import) -> str:
 def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import) -> int:
     """Run a SQL script, such as pg_dump writes; return the exit status."""
     from phantomdb.cli.shell import Shell, read_all
-    from phantomdb.core.query.transfer.scripts import opened_script
+    from phantomdb.core.files.scripts import opened_script
     if job.is_trial:
         print("This is a script of SQL: its statements are run one after the other.")
         return 0
@@ -169,7 +170,8 @@ def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import) -> int:
 
 
 def _spooled(path: str) -> AbstractContextManager[str]:
-    from phantomdb.core.query.transfer.files import opened as opened_file, spooled
+    from phantomdb.core.files.files import opened as opened_file
+    from phantomdb.core.files.files import spooled
     if path == "-":
         return spooled(sys.stdin.buffer)
     if not os.path.exists(path) or os.path.isfile(path) or os.path.isdir(path):

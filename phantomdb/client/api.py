@@ -8,7 +8,7 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, method
 from phantomdb.client.transactions import Transaction
 from phantomdb.client.upkeep import EmbeddedOnly
-from phantomdb.core.instead import DATABASE, missing
+from phantomdb.core.hints import DATABASE, missing
 from phantomdb.core.resource import Resource
 from phantomdb.core.storage.transactions import Isolation
 

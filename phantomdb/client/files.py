@@ -22,8 +22,8 @@ from phantomdb.protocol.errors import AnswerLost, CallTooLarge, ConnectionLost, 
 from phantomdb.protocol.values import packed
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.transfer import importing
-    from phantomdb.core.query.transfer.files import FileFormat
+    from phantomdb.core.files import importing
+    from phantomdb.core.files.files import FileFormat
 
 T = TypeVar("T")
 PIECE_BYTES = 4 << 20
@@ -89,7 +89,7 @@ def _copy_of(text: str, parameters: Any) -> Copy | None:
 
 async def _run_copy(connection: Connection, copy: Copy) -> int:
     """Returns the number of rows. Raises the errors of COPY."""
-    from phantomdb.core.query.transfer.export import appearing
+    from phantomdb.core.files.export import appearing
     from phantomdb.frontends.sql.utility.copy import check_file
     file = os.fspath(copy.file) if isinstance(copy.file, os.PathLike) else copy.file
     if not isinstance(file, str):
@@ -135,7 +135,7 @@ async def _run_script(connection: Connection, text: str, parameters: Any, paths:
 
 
 async def _fetch_written(connection: Connection, paths: list[str]) -> None:
-    from phantomdb.core.query.transfer.export import appearing
+    from phantomdb.core.files.export import appearing
     written = Written.of(await connection.call("written"))
     for path, size in written.sizes:
         if path not in paths:
@@ -182,7 +182,7 @@ def _is_seekable(file: IO[bytes]) -> bool:
 
 
 def _opened(file: File) -> AbstractContextManager[IO[bytes]]:
-    from phantomdb.core.query.transfer.files import opened
+    from phantomdb.core.files.files import opened
     return opened(file) if isinstance(file, str) else nullcontext(file)
 
 
@@ -226,7 +226,7 @@ async def _download(connection: Connection, number: int | None, file: IO[bytes])
 async def import_(connection: Connection, file: IO[bytes], job: importing.Import, report: Report | None = None
                   ) -> importing.Done:
     """Like `phantomdb import`; sets job.name to the table's actual name."""
-    from phantomdb.core.query.transfer import importing
+    from phantomdb.core.files import importing
     started = time.perf_counter()
     form = {name: getattr(job.form, name) for name in job.form.__slots__}
     sent = {name: getattr(job, name) for name in job.__slots__} | {

@@ -20,14 +20,14 @@ async def load(connection: Connection, /, table: str, data: Any, columns: Sequen
                schema: str = "public", create: bool = False, **form: Any) -> int:
     """Adds the rows of an Arrow table or reader, a pandas or polars frame, or a file, like Database.load()."""
     if isinstance(data, str | os.PathLike):
-        from phantomdb.core.query.transfer.files import opened
-        from phantomdb.core.query.transfer.importing import load_job, loaded_rows
+        from phantomdb.core.files.files import opened
+        from phantomdb.core.files.importing import load_job, loaded_rows
         with opened(os.fspath(data)) as source:
             job = load_job(table, os.fspath(data), columns, schema, create, form)
             return loaded_rows(await files.import_(connection, source, job))
     import tempfile
 
-    from phantomdb.core.query.transfer.load import new_table, reader_of
+    from phantomdb.core.files.load import new_table, reader_of
     reader = await connection.driver.slowly(reader_of, data)
     if create:
         reader, definition = new_table(table, reader, columns, schema)

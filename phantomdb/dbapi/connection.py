@@ -11,7 +11,7 @@ from typing import IO, TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 from phantomdb.core._ext.rows.result_cursor import ConnectionFields, ResultCursor
 from phantomdb.core.database import Database
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.instead import CONNECTION, lead
+from phantomdb.core.hints import CONNECTION, lead
 from phantomdb.core.resource import Resource
 from phantomdb.dbapi.errors import (
     TRANSLATED,

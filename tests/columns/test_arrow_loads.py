@@ -17,8 +17,8 @@ import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.transfer import load, stored_columns, whole_rows
-from phantomdb.core.query.transfer.values import Batch
+from phantomdb.core.files import load, stored_columns, whole_rows
+from phantomdb.core.files.values import Batch
 
 UUID = uuid.UUID("0123abcd-ef01-2345-6789-abcdef012345")
 NOON = datetime.datetime(2020, 2, 29, 12, 0, 0, 123456)

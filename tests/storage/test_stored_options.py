@@ -10,9 +10,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core import machine
-from phantomdb.core.earlier import restore_as_of
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.options import STORED, Options
+from phantomdb.core.restore import restore_as_of
 from phantomdb.core.storage.repair import repair
 
 MIB = 1 << 20

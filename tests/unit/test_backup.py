@@ -9,13 +9,13 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-import phantomdb
 import pytest
 from typer.testing import CliRunner
 
+import phantomdb
 from phantomdb.cli.app import app
-from phantomdb.core.earlier import restore_as_of
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld
+from phantomdb.core.restore import restore_as_of
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 
 MEMORY_DISK = Path("/dev/shm")

@@ -13,7 +13,7 @@ from phantomdb.client.key_values import RemoteKeyValue, RemoteSnapshot
 from phantomdb.client.streams import RemoteChangeStream, RemoteSubscription
 from phantomdb.core._ext.storage.keyspace import Snapshot
 from phantomdb.core.database import Database, KeyValue
-from phantomdb.core.instead import Elsewhere
+from phantomdb.core.hints import Elsewhere
 from phantomdb.core.query.live import LiveQuery
 from phantomdb.core.storage.transactions import TransactionKeyValue
 from phantomdb.core.tables.live import ChangeStream as RowStream

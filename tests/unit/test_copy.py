@@ -23,10 +23,10 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.errors import DiskFull, FileMissing, RetryableConflict, StorageError
+from phantomdb.core.files import columnar_files, files
+from phantomdb.core.files import load as loading
+from phantomdb.core.files.runs import SortedRuns
 from phantomdb.core.query import errors as e
-from phantomdb.core.query.transfer import load as loading
-from phantomdb.core.query.transfer import columnar_files, files
-from phantomdb.core.query.transfer.runs import SortedRuns
 
 
 @pytest.fixture

@@ -17,10 +17,10 @@ import pytest
 import xlsxwriter
 
 import phantomdb
+from phantomdb.core.files.column_names import names_of_columns
+from phantomdb.core.files.importing import FileGuess
+from phantomdb.core.files.source import Form, SourceFile, opened_source
 from phantomdb.core.query.errors import AmbiguousFile, BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
-from phantomdb.core.query.transfer.column_names import names_of_columns
-from phantomdb.core.query.transfer.importing import FileGuess
-from phantomdb.core.query.transfer.source import Form, SourceFile, opened_source
 
 DAY = datetime.date(2024, 3, 5)
 

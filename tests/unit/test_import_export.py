@@ -17,14 +17,13 @@ from uuid import UUID
 
 import pyarrow as pa
 import pytest
-
 from server_tools import shared_database
 
 import phantomdb
 from phantomdb import cli
 from phantomdb.cli.targets import opened
-from phantomdb.core.query.transfer.discovery import discover
-from phantomdb.core.query.transfer.values import Batch
+from phantomdb.core.files.discovery import discover
+from phantomdb.core.files.values import Batch
 from phantomdb.core.values import Interval
 
 Row = Sequence[Any]

@@ -19,6 +19,10 @@ from contextvars import ContextVar
 from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.objects import View
+from phantomdb.core.files.batches import batches_of
+from phantomdb.core.files.export import appearing, export, write
+from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, spooled
+from phantomdb.core.files.load import load_batches
 from phantomdb.core.query.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
@@ -28,10 +32,6 @@ from phantomdb.core.query.errors import (
     UndefinedColumn,
 )
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.transfer.batches import batches_of
-from phantomdb.core.query.transfer.export import appearing, export, write
-from phantomdb.core.query.transfer.files import FileFormat, encoding_named, nesting_checked, spooled
-from phantomdb.core.query.transfer.load import load_batches
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.binding.names import table_of
 from phantomdb.frontends.sql.encodings import CODECS
@@ -41,8 +41,8 @@ from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, p
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.transfer.source import Form
-    from phantomdb.core.query.transfer.values import Batch
+    from phantomdb.core.files.source import Form
+    from phantomdb.core.files.values import Batch
     from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.parameters import Parameters
@@ -80,7 +80,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
                 file, sql.session.engine.store.options.temporary_folder) as path:
             return _load(sql, statement, table, columns, path, form)
     if table is not None and table.is_flexible and form.kind == "jsonl" and not columns:
-        from phantomdb.core.query.transfer.documents import export_documents
+        from phantomdb.core.files.documents import export_documents
         with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
             return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
     count = sql.stream(_source(statement, table, columns, form), lambda rows: export(rows, file, form)
@@ -184,7 +184,7 @@ def check_file(file: Any) -> None:
 
 def _form_of(nodes: list[Node]) -> Form | None:
     """What the options say of a file whose format is detected (FORMAT auto and excel). None: they define the format."""
-    from phantomdb.core.query.transfer.source import Form
+    from phantomdb.core.files.source import Form
     kind = next((text_of_constant(node["DefElem"]["arg"]) for node in nodes
                  if node["DefElem"]["defname"] == "format" and "arg" in node["DefElem"]), "text").lower()
     if kind not in ("auto", "excel"):
@@ -204,14 +204,14 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
     detected = _form_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and form.kind == "jsonl":
-        from phantomdb.core.query.transfer.source import Form
+        from phantomdb.core.files.source import Form
         detected = Form("jsonl")
     if detected is not None:
         if "whereClause" in node or isinstance(named, View):
             raise FeatureNotSupported("COPY ... WHERE into a collection, and COPY with a format that is detected with "
                                       "WHERE or into a partition")
-        from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
-        from phantomdb.core.query.transfer.names import Name
+        from phantomdb.core.files.importing import Import, Importer, Quiet
+        from phantomdb.core.files.names import Name
         schema = sql.session.catalog.schema_by_id(table.schema)
         job = Import(path, detected, Name(schema.name, table.name), "append", columns, caller="copy")
         done = Importer(sql, job, Quiet).run()
@@ -224,7 +224,7 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
         raise UndefinedColumn(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
     with nesting_checked():
         if form.kind == "binary":
-            from phantomdb.core.query.transfer import binary_files
+            from phantomdb.core.files import binary_files
             names: Sequence[str] = wanted
             batches = binary_files.batches(path, names, _types(table, names), form.encoding)
         else:

@@ -9,9 +9,9 @@ from typing import IO, TYPE_CHECKING
 import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
+from phantomdb.core.files.load import load, new_table
 from phantomdb.core.query.errors import DuplicateTable, FeatureNotSupported, InsufficientPrivilege, UndefinedTable
 from phantomdb.core.query.functions.quoting import quote_ident
-from phantomdb.core.query.transfer.load import load, new_table
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.syntax.parse import CHANGES
 from phantomdb.protocol import flight_sql

@@ -148,15 +148,15 @@ class FileCalls:
         """`data`: an Arrow stream, or the uploaded file that has it."""
         import pyarrow as pa
 
-        from phantomdb.core.query.transfer.load import load
+        from phantomdb.core.files.load import load
         with self._uploaded(data) if isinstance(data, int) else contextlib.nullcontext(data) as source:
             return Done(load(self.session, table, pa.ipc.open_stream(source), columns, schema=schema))
 
     def call_import(self, number: int, job: dict[str, Any]) -> Answer:
         """Like `phantomdb import`."""
-        from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
-        from phantomdb.core.query.transfer.names import Name
-        from phantomdb.core.query.transfer.source import Form
+        from phantomdb.core.files.importing import Import, Importer, Quiet
+        from phantomdb.core.files.names import Name
+        from phantomdb.core.files.source import Form
         with self._uploaded(number) as file:
             path = f"/proc/self/fd/{file.fileno()}"
             task = Import(**{**job, "path": path, "form": Form(**job["form"]), "name": Name(*job["name"])})
@@ -166,8 +166,8 @@ class FileCalls:
 
     def call_export(self, what: str, form: dict[str, Any]) -> Answer:
         """A table or a query, as `phantomdb export`."""
-        from phantomdb.core.query.transfer.export import write_named
-        from phantomdb.core.query.transfer.files import FileFormat
+        from phantomdb.core.files.export import write_named
+        from phantomdb.core.files.files import FileFormat
         sql = self._frontend("sql")
         with self._written() as (number, file):
             return Copied(write_named(sql, what, file, FileFormat(**form)), number)

@@ -12,8 +12,8 @@ from decimal import Decimal
 from typing import IO, TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.values import document
+from phantomdb.core.files.export import write
 from phantomdb.core.query.result import RowStream
-from phantomdb.core.query.transfer.export import write
 from phantomdb.core.values import ANY, TEXT
 from phantomdb.server.routes.streams import BATCH_ROWS, CSV, EXCEL, FOR_PEOPLE, FORMS, LINES
 

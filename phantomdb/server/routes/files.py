@@ -58,9 +58,9 @@ async def post(call: Call[None]) -> Response:
 
 
 def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
-    from phantomdb.core.query.transfer.importing import Import, Importer, Quiet
-    from phantomdb.core.query.transfer.names import Name
-    from phantomdb.core.query.transfer.source import Form
+    from phantomdb.core.files.importing import Import, Importer, Quiet
+    from phantomdb.core.files.names import Name
+    from phantomdb.core.files.source import Form
     session.require_writing("load files")
     form = Form(upload.format, upload.delimiter, None, upload.null, upload.header, upload.encoding, upload.skip,
                 upload.decimal, upload.dates, upload.sheet)

@@ -12,8 +12,8 @@ from typing import IO, TYPE_CHECKING, Any, TypeVar, cast
 import msgspec
 from starlette.responses import Response
 
+from phantomdb.core.files.export import write as transfer
 from phantomdb.core.query.errors import InvalidTransactionState
-from phantomdb.core.query.transfer.export import write as transfer
 from phantomdb.server.routes.json_values import converted, encode, lines
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from starlette.responses import Response, StreamingResponse
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.transfer.files import FileFormat
+from phantomdb.core.files.files import FileFormat
 from phantomdb.server.failures import NotAcceptable, code_of
 from phantomdb.server.routes.operations import Call
 from phantomdb.server.service import Flow, left

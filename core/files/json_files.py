@@ -13,10 +13,10 @@ from decimal import Decimal
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
 
 from phantomdb.core.errors import LimitExceeded
+from phantomdb.core.files import json_spellings
+from phantomdb.core.files.files import Report, opened
+from phantomdb.core.files.values import Batch
 from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
-from phantomdb.core.query.transfer import json_spellings
-from phantomdb.core.query.transfer.files import Report, opened
-from phantomdb.core.query.transfer.values import Batch
 
 if TYPE_CHECKING:
     import msgspec

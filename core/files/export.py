@@ -16,12 +16,12 @@ from importlib import import_module
 from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.errors import StorageError
-from phantomdb.core.query.values.json import write_json
-from phantomdb.core.query.values.casts import output_text, to_text, writer
+from phantomdb.core.files.column_names import unique_names
+from phantomdb.core.files.files import FileFormat, opened
 from phantomdb.core.query.errors import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
-from phantomdb.core.query.transfer.column_names import unique_names
-from phantomdb.core.query.transfer.files import FileFormat, opened
 from phantomdb.core.query.result import RowStream
+from phantomdb.core.query.values.casts import output_text, to_text, writer
+from phantomdb.core.query.values.json import write_json
 from phantomdb.core.values import BOOL, Kind, Type
 
 if TYPE_CHECKING:
@@ -82,9 +82,9 @@ def write(result: RowStream, file: IO[bytes], form: FileFormat, report: Report |
 
 def write_named(sql: Any, what: str, file: IO[bytes], form: FileFormat, report: Report | None = None) -> int:
     """As write(), of a table, a collection or a query as the command line names it. `sql`: a SQL session."""
-    from phantomdb.core.query.transfer.names import Name, find, selection
+    from phantomdb.core.files.names import Name, find, selection
     if form.kind == "jsonl" and (match := find(sql, Name.parse(what))) is not None and match[1].is_flexible:
-        from phantomdb.core.query.transfer.documents import export_documents
+        from phantomdb.core.files.documents import export_documents
         return export_documents(sql.session, match[0].name, file, report)
     count: int = sql.stream(selection(sql, what), lambda rows: write(rows, file, form, report))
     return count
@@ -136,7 +136,7 @@ def _put_lines(file: IO[bytes], lines: list[str], encode: Callable[[str], bytes]
 
 
 def _write_binary(result: RowStream, file: IO[bytes], form: FileFormat, report: Report) -> int:
-    from phantomdb.core.query.transfer.binary_files import HEADER, TRAILER, row_writer
+    from phantomdb.core.files.binary_files import HEADER, TRAILER, row_writer
     write, put = row_writer(result.types, form.encoding), getattr(file, "write_rows", file.writelines)
     count, header = 0, HEADER                                # clients expect it together with the first row
     for rows in _batches(result, report):
@@ -230,7 +230,7 @@ def _write_arrow_data(result: RowStream, kind: str, opened_for: Callable[[pa.Sch
 
 
 def _write_excel(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
-    from phantomdb.core.query.transfer.workbooks import write_sheet
+    from phantomdb.core.files.workbooks import write_sheet
     return write_sheet(result.names, result.types, _batches(result, report), file)
 
 

@@ -12,11 +12,25 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
+from phantomdb.core.files.files import location_of
+from phantomdb.core.files.values import Batch
 from phantomdb.core.query.errors import BadFileFormat
-from phantomdb.core.query.transfer.files import location_of
-from phantomdb.core.query.transfer.values import Batch
 from phantomdb.core.values import (
-    BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, JSON, NUMERIC, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, UUID_TYPE, Kind, Type,
+    BIGINT,
+    BOOL,
+    BYTES,
+    DATE,
+    DOUBLE,
+    INT,
+    JSON,
+    NUMERIC,
+    TEXT,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UUID_TYPE,
+    Kind,
+    Type,
 )
 
 MAGIC = b"SQLite format 3\0"

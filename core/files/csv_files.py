@@ -15,9 +15,9 @@ from functools import partial, reduce
 from typing import IO, TYPE_CHECKING, NoReturn
 
 from phantomdb.core._ext.text.csv_records import PlainCells, records_end
+from phantomdb.core.files.files import BLOCK_BYTES, FileFormat, Report, match_header, opened, right_width
+from phantomdb.core.files.values import Batch
 from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire
-from phantomdb.core.query.transfer.files import BLOCK_BYTES, FileFormat, Report, match_header, opened, right_width
-from phantomdb.core.query.transfer.values import Batch
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -17,10 +17,22 @@ from decimal import Decimal
 from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from phantomdb.core.query.transfer.spellings import COMMA, DATES, NUMBERS, POINT, Spelling, has_unit, looks_like_day
-from phantomdb.core.query.transfer.values import Batch
+from phantomdb.core.files.spellings import COMMA, DATES, NUMBERS, POINT, Spelling, has_unit, looks_like_day
+from phantomdb.core.files.values import Batch
 from phantomdb.core.values import (
-    BIGINT, BOOL, DATE, DOUBLE, INT, JSON, NUMERIC, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, UUID_TYPE, Type,
+    BIGINT,
+    BOOL,
+    DATE,
+    DOUBLE,
+    INT,
+    JSON,
+    NUMERIC,
+    TEXT,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UUID_TYPE,
+    Type,
 )
 
 if TYPE_CHECKING:

@@ -21,10 +21,10 @@ from functools import partial
 from pathlib import PurePath
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
 
+from phantomdb.core.files.drawn_tables import as_cells
+from phantomdb.core.files.encodings import MARKS, guessed, wide_encoding
+from phantomdb.core.files.files import BLOCK_BYTES, encoding_named, nesting_checked, opened
 from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire
-from phantomdb.core.query.transfer.drawn_tables import as_cells
-from phantomdb.core.query.transfer.encodings import MARKS, guessed, wide_encoding
-from phantomdb.core.query.transfer.files import BLOCK_BYTES, encoding_named, nesting_checked, opened
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -25,14 +25,21 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.catalog.objects import Column, Table
 from phantomdb.core.catalog.storage import fence_key
 from phantomdb.core.errors import LimitExceeded, PhantomError, RetryableConflict
+from phantomdb.core.files.columnar_files import columns_of
+from phantomdb.core.files.runs import Pair, SortedRuns
+from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
+from phantomdb.core.files.whole_rows import WholeRows, suits, whole_rows
 from phantomdb.core.query.errors import (
-    DatatypeMismatch, DuplicateColumn, FeatureNotSupported, GeneratedColumn, QueryError, UndefinedColumn,
-    UndefinedSchema, UndefinedTable, WrongObjectType,
+    DatatypeMismatch,
+    DuplicateColumn,
+    FeatureNotSupported,
+    GeneratedColumn,
+    QueryError,
+    UndefinedColumn,
+    UndefinedSchema,
+    UndefinedTable,
+    WrongObjectType,
 )
-from phantomdb.core.query.transfer.columnar_files import columns_of
-from phantomdb.core.query.transfer.runs import Pair, SortedRuns
-from phantomdb.core.query.transfer.values import Batch, RowInErrors, column_type, values_or_errors
-from phantomdb.core.query.transfer.whole_rows import WholeRows, suits, whole_rows
 from phantomdb.core.stopping import check
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.constraints import Reference

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from phantomdb.core.files.encodings import wide_encoding
+from phantomdb.core.files.files import FileFormat, Report, opened
+from phantomdb.core.files.values import Batch
 from phantomdb.core.query.errors import CharacterNotInRepertoire
-from phantomdb.core.query.transfer.encodings import wide_encoding
-from phantomdb.core.query.transfer.files import FileFormat, Report, opened
-from phantomdb.core.query.transfer.values import Batch
 
 
 def batches_of(path: str, form: FileFormat, names: Sequence[str], is_named: bool, report: Report | None = None
@@ -24,15 +24,15 @@ def batches_of(path: str, form: FileFormat, names: Sequence[str], is_named: bool
     if form.kind in ("text", "csv", "jsonl"):
         require_narrow(path)
     if form.kind == "text":
-        from phantomdb.core.query.transfer.text_files import TextFile
+        from phantomdb.core.files.text_files import TextFile
         return names, TextFile(path, form, names).batches(report)
     if form.kind == "csv":
-        from phantomdb.core.query.transfer.csv_files import batches
+        from phantomdb.core.files.csv_files import batches
         return names, batches(path, form, names, report)
     if form.kind == "jsonl":
-        from phantomdb.core.query.transfer import json_files
+        from phantomdb.core.files import json_files
         return names, json_files.batches(path, names, report)
-    from phantomdb.core.query.transfer import columnar_files
+    from phantomdb.core.files import columnar_files
     return columnar_files.batches(path, form.kind, names, is_named, report)
 
 
@@ -46,7 +46,7 @@ def require_narrow(path: str) -> None:
 def header_of(path: str, form: FileFormat) -> list[str]:
     """The fields of the first line of a text or CSV file. BadFileFormat."""
     if form.kind == "csv":
-        from phantomdb.core.query.transfer.csv_files import first_record
+        from phantomdb.core.files.csv_files import first_record
         fields = first_record(path, form)
     else:
         with opened(path) as file:

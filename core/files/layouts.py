@@ -24,7 +24,7 @@ from contextlib import contextmanager, suppress
 from itertools import islice
 from typing import NamedTuple
 
-from phantomdb.core.query.transfer.spellings import day_first, month_first, with_comma, with_point
+from phantomdb.core.files.spellings import day_first, month_first, with_comma, with_point
 
 SAMPLE_BYTES = 1 << 18
 SAMPLE_ROWS = 200

@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import IO, Any
 
+from phantomdb.core.files.files import BATCH_ROWS, BLOCK_BYTES, location_of, opened
+from phantomdb.core.files.values import Batch
 from phantomdb.core.query.errors import BadFileFormat, QueryError
-from phantomdb.core.query.transfer.files import BATCH_ROWS, BLOCK_BYTES, location_of, opened
-from phantomdb.core.query.transfer.values import Batch
 from phantomdb.core.query.values.binary import NULL_LENGTH, binary_reader, binary_writer
 from phantomdb.core.values import Type
 

@@ -11,11 +11,17 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Any
 
-from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire
-from phantomdb.core.query.transfer.files import (
-    BLOCK_BYTES, FileFormat, Report, location_of, match_header, opened, right_width,
+from phantomdb.core.files.files import (
+    BLOCK_BYTES,
+    FileFormat,
+    Report,
+    location_of,
+    match_header,
+    opened,
+    right_width,
 )
-from phantomdb.core.query.transfer.values import Batch
+from phantomdb.core.files.values import Batch
+from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire
 
 _ESCAPES = {b"b": b"\b", b"f": b"\f", b"n": b"\n", b"r": b"\r", b"t": b"\t", b"v": b"\v"}
 _ESCAPE = re.compile(rb"\\(?:x([0-9A-Fa-f]{1,2})|([0-7]{1,3})|(.))", re.DOTALL)

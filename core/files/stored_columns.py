@@ -11,8 +11,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.arrow_writer import value_bytes
+from phantomdb.core.files.values import SAMPLE_ROWS, Batch, fits, plain_array, typed_by_arrow
 from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.transfer.values import SAMPLE_ROWS, Batch, fits, plain_array, typed_by_arrow
 from phantomdb.core.query.vector.values import arrow_type
 from phantomdb.core.values import Kind, Type
 

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import IO, TYPE_CHECKING
 
+from phantomdb.core.files.files import BATCH_ROWS, Report, location_of, opened
+from phantomdb.core.files.values import Batch
 from phantomdb.core.query.errors import BadFileFormat, UndefinedColumn
-from phantomdb.core.query.transfer.files import BATCH_ROWS, Report, location_of, opened
-from phantomdb.core.query.transfer.values import Batch
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -20,18 +20,29 @@ from typing import TYPE_CHECKING, Any, Protocol
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, PhantomError
+from phantomdb.core.files import json_files
+from phantomdb.core.files.column_names import names_of_columns, unique_names
+from phantomdb.core.files.load import load_accepted, load_batches
+from phantomdb.core.files.names import Name, find
+from phantomdb.core.files.source import OPTIONS, Form, SourceFile, opened_source
+from phantomdb.core.files.values import Batch
 from phantomdb.core.query.errors import (
-    AmbiguousFile, BadFileFormat, CharacterNotInRepertoire, DatatypeMismatch, DuplicateColumn, DuplicateTable,
-    FeatureNotSupported, GeneratedColumn, InvalidDefinition, QueryError, SyntaxFailure, UndefinedColumn,
-    UndefinedObject, UndefinedTable,
+    AmbiguousFile,
+    BadFileFormat,
+    CharacterNotInRepertoire,
+    DatatypeMismatch,
+    DuplicateColumn,
+    DuplicateTable,
+    FeatureNotSupported,
+    GeneratedColumn,
+    InvalidDefinition,
+    QueryError,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedObject,
+    UndefinedTable,
 )
 from phantomdb.core.query.functions.quoting import quote_ident
-from phantomdb.core.query.transfer import json_files
-from phantomdb.core.query.transfer.column_names import names_of_columns, unique_names
-from phantomdb.core.query.transfer.load import load_accepted, load_batches
-from phantomdb.core.query.transfer.names import Name, find
-from phantomdb.core.query.transfer.source import OPTIONS, Form, SourceFile, opened_source
-from phantomdb.core.query.transfer.values import Batch
 from phantomdb.core.stopping import check
 from phantomdb.core.values import JSON, TEXT, Type
 
@@ -196,7 +207,7 @@ class Importer:
         return rows, self.first_rows() if self.job.is_trial else []
 
     def into_collection(self, mode: str, progress: Progress) -> tuple[int, list[Sequence[Any]]]:
-        from phantomdb.core.query.transfer.documents import WHOLE, documents_of, import_documents
+        from phantomdb.core.files.documents import WHOLE, documents_of, import_documents
         job, source = self.job, self.source
         if job.columns or job.types or job.primary_key:
             raise InvalidArgument("--columns, --type and --primary-key go with tables, and this is a collection")
@@ -213,7 +224,7 @@ class Importer:
 
     def keep_schema(self) -> None:
         """Gives the new table what the SQLite database declares for it."""
-        from phantomdb.core.query.transfer.sqlite_schema import Keeper
+        from phantomdb.core.files.sqlite_schema import Keeper
         keeper = Keeper(self.sql, self.source.path, self.source.table, self.job.name, self.job.tables,
                         is_trial=self.job.is_trial)
         keeper.run(self.types, self.key)

@@ -15,16 +15,35 @@ from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.query.values.json import read_json, write_json
-from phantomdb.core.query.values.casts import caster
-from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.query.errors import DatatypeMismatch, FeatureNotSupported, QueryError
+from phantomdb.core.query.values.casts import caster
 from phantomdb.core.query.values.coercion import Context, can_cast
+from phantomdb.core.query.values.dynamic_types import type_of
+from phantomdb.core.query.values.json import read_json, write_json
 from phantomdb.core.query.values.parameters import own_value
 from phantomdb.core.query.vector.values import arrow_type, to_python
 from phantomdb.core.values import (
-    BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NULL, NUMERIC, REAL, SMALLINT, TEXT, TIME, TIMESTAMP,
-    TIMESTAMPTZ, UUID_TYPE, Kind, Type, array, decimal,
+    BIGINT,
+    BOOL,
+    BYTES,
+    DATE,
+    DOUBLE,
+    INT,
+    INTERVAL,
+    JSON,
+    NULL,
+    NUMERIC,
+    REAL,
+    SMALLINT,
+    TEXT,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UUID_TYPE,
+    Kind,
+    Type,
+    array,
+    decimal,
 )
 
 if TYPE_CHECKING:

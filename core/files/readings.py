@@ -10,12 +10,20 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from phantomdb.core.query.errors import AmbiguousFile
-from phantomdb.core.query.transfer.discovery import NOT_A_NUMBER, NULL_WORDS, Column, first, texts_of, without_nulls
-from phantomdb.core.query.transfer.spellings import (
-    ADDRESS, COMMA, DATES, DAY_FIRST, NUMBERS, POINT, Spelling, is_grouped, taken_for,
+from phantomdb.core.files.discovery import NOT_A_NUMBER, NULL_WORDS, Column, first, texts_of, without_nulls
+from phantomdb.core.files.spellings import (
+    ADDRESS,
+    COMMA,
+    DATES,
+    DAY_FIRST,
+    NUMBERS,
+    POINT,
+    Spelling,
+    is_grouped,
+    taken_for,
 )
-from phantomdb.core.query.transfer.values import Batch
+from phantomdb.core.files.values import Batch
+from phantomdb.core.query.errors import AmbiguousFile
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NUMERIC, TEXT, Kind, Type
 
 _OF_DATES = re.compile(r"(^|[\W_])(dates?|datum|fecha|day|tag|jour|dia|time|timestamp|ts|when|start|end|begin|from|"

@@ -6,11 +6,11 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from itertools import repeat
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core.files import stored_columns
+from phantomdb.core.files.values import Batch, RowInErrors
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.planning.facts import ROUTINE, facts
 from phantomdb.core.query.planning.rewrite import columns_of
-from phantomdb.core.query.transfer import stored_columns
-from phantomdb.core.query.transfer.values import Batch, RowInErrors
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -8,7 +8,7 @@ from itertools import islice
 from typing import IO, TYPE_CHECKING, Any
 from uuid import UUID
 
-from phantomdb.core.query.transfer.values import Batch, values_of
+from phantomdb.core.files.values import Batch, values_of
 from phantomdb.core.query.values.casts import to_text
 from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.values import JSON_NULL, Interval, Type

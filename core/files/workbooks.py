@@ -9,8 +9,8 @@ from collections.abc import Iterable, Sequence
 from decimal import Decimal
 from typing import IO, Any, NamedTuple
 
+from phantomdb.core.files.layouts import find_heading
 from phantomdb.core.query.errors import BadFileFormat, FeatureNotSupported
-from phantomdb.core.query.transfer.layouts import find_heading
 from phantomdb.core.query.values.casts import to_text
 from phantomdb.core.values import Kind, Type
 

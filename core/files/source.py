@@ -17,16 +17,16 @@ from functools import cached_property, partial
 from typing import IO, Any
 from urllib.parse import quote
 
+from phantomdb.core.files import columnar_files, csv_files, files, json_files, layouts
+from phantomdb.core.files.batches import batches_of, header_of
+from phantomdb.core.files.column_names import names_of_columns
+from phantomdb.core.files.discovery import NULL_WORDS, Column
+from phantomdb.core.files.files import FileFormat, Report, location_of, opened, spooled
+from phantomdb.core.files.json_layouts import Layout, find_layout
+from phantomdb.core.files.readings import Decision, Hints, Reading, TypedColumn, read_batches
+from phantomdb.core.files.recognition import Recognized, recognized
+from phantomdb.core.files.values import Batch, column_type
 from phantomdb.core.query.errors import AmbiguousFile, BadFileFormat, InvalidParameterValue
-from phantomdb.core.query.transfer import columnar_files, csv_files, files, json_files, layouts
-from phantomdb.core.query.transfer.batches import batches_of, header_of
-from phantomdb.core.query.transfer.column_names import names_of_columns
-from phantomdb.core.query.transfer.discovery import NULL_WORDS, Column
-from phantomdb.core.query.transfer.files import FileFormat, Report, location_of, opened, spooled
-from phantomdb.core.query.transfer.json_layouts import Layout, find_layout
-from phantomdb.core.query.transfer.readings import Decision, Hints, Reading, TypedColumn, read_batches
-from phantomdb.core.query.transfer.recognition import Recognized, recognized
-from phantomdb.core.query.transfer.values import Batch, column_type
 from phantomdb.core.values import Type
 
 KINDS = ("csv", "jsonl", "parquet", "arrow", "excel", "text")
@@ -325,7 +325,7 @@ class _Columnar(SourceFile):
 
 class _Excel(SourceFile):
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
-        from phantomdb.core.query.transfer.workbooks import lacks_results, read_sheet
+        from phantomdb.core.files.workbooks import lacks_results, read_sheet
         super().__init__(detected, form, option)
         with opened(self.path) as file:
             sheet = read_sheet(file, form.sheet)
@@ -370,7 +370,7 @@ class _Sqlite(SourceFile):
     """One table of a database; `sheet` says which."""
 
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
-        from phantomdb.core.query.transfer import sqlite_files
+        from phantomdb.core.files import sqlite_files
         super().__init__(detected, form, option)
         self.files, tables = sqlite_files, sqlite_files.tables_of(self.path)
         if form.sheet is None and len(tables) != 1:

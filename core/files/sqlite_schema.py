@@ -9,14 +9,21 @@ from collections.abc import Mapping, Sequence
 from itertools import groupby
 from typing import Any
 
+from phantomdb.core.files.column_names import names_of_columns
+from phantomdb.core.files.names import Name
+from phantomdb.core.files.sqlite_expressions import (
+    Tokens,
+    default,
+    expression,
+    group_at,
+    items_of,
+    name_of,
+    tokens_of,
+    words_of,
+)
+from phantomdb.core.files.sqlite_files import rows_of
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.functions.quoting import quote_ident
-from phantomdb.core.query.transfer.column_names import names_of_columns
-from phantomdb.core.query.transfer.names import Name
-from phantomdb.core.query.transfer.sqlite_expressions import (
-    Tokens, default, expression, group_at, items_of, name_of, tokens_of, words_of,
-)
-from phantomdb.core.query.transfer.sqlite_files import rows_of
 from phantomdb.core.values import BIGINT, TEXT, Type
 
 

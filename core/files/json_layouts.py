@@ -16,10 +16,10 @@ from functools import partial
 from itertools import islice
 from typing import Any, NamedTuple
 
+from phantomdb.core.files import layouts
+from phantomdb.core.files.column_names import unique_names
+from phantomdb.core.files.json_files import Arrange, Item
 from phantomdb.core.query.errors import BadFileFormat
-from phantomdb.core.query.transfer import layouts
-from phantomdb.core.query.transfer.column_names import unique_names
-from phantomdb.core.query.transfer.json_files import Arrange, Item
 
 DEPTH_MAX = 4                            # how deep in nested objects a list is looked for
 HEADINGS = ("columns", "fields", "header", "headers", "names")
