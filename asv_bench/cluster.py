@@ -28,8 +28,8 @@ from typing import Any, NamedTuple
 
 import phantomdb
 from phantomdb.client.cluster import ask, nodes_at
-from phantomdb.protocol.link import Link
 from phantomdb.core.errors import PhantomError
+from phantomdb.protocol.link import Link
 
 KEYS = 100_000
 VALUE = b"v" * 256

@@ -9,7 +9,14 @@ from queue import Empty, SimpleQueue
 from time import monotonic, sleep
 
 from phantomdb.cluster.checkpoints import (
-    Checkpoint, CheckpointMessage, CheckpointSource, CheckpointTarget, Fetch, Piece, Request, answer,
+    Checkpoint,
+    CheckpointMessage,
+    CheckpointSource,
+    CheckpointTarget,
+    Fetch,
+    Piece,
+    Request,
+    answer,
 )
 from phantomdb.core.errors import PhantomError
 

@@ -18,7 +18,7 @@ GROUP = "phantomdb.frontends"
 
 def installed() -> list[str]:
     """The names of all installed frontends."""
-    from importlib import metadata                           # it takes as long to load as a frontend
+    from importlib import metadata  # it takes as long to load as a frontend
     return sorted({entry.name for entry in metadata.entry_points(group=GROUP)})
 
 

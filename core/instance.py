@@ -20,11 +20,11 @@ from phantomdb.core import machine
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, StorageError, note_exit
-from phantomdb.core.storage.file_names import CURRENT
 from phantomdb.core.options import Options
 from phantomdb.core.roles import Role
 from phantomdb.core.shortcuts import Shortcuts
 from phantomdb.core.standard_files import hold_standard_files
+from phantomdb.core.storage.file_names import CURRENT
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 

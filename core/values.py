@@ -103,7 +103,7 @@ class JsonNull:
         return False
 
     def refusal_in_array(self) -> Exception:
-        from phantomdb.core.query.errors import FeatureNotSupported       # rarely needed
+        from phantomdb.core.query.errors import FeatureNotSupported  # rarely needed
         return FeatureNotSupported("an array column cannot hold JSON's null, which would be read as NULL; store NULL, "
                                    "or a JSON array in a jsonb column")
 
@@ -112,7 +112,7 @@ JSON_NULL = JsonNull()
 
 
 def _infinite(has_clock: bool, has_zone: bool, sign: int) -> object:
-    from phantomdb.core.query.values.infinite import infinite             # rarely needed
+    from phantomdb.core.query.values.infinite import infinite  # rarely needed
     return infinite(has_clock, has_zone, sign)
 
 

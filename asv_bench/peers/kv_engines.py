@@ -62,8 +62,7 @@ class RocksDict(Engine):
     settings = "raw_mode; LZ4; bloom 10; block cache 512 MiB; memtable 64 MiB; WAL on, no sync"
 
     def options(self):
-        from rocksdict import (BlockBasedOptions, Cache, DataBlockIndexType, DBCompressionType,
-                               Options)
+        from rocksdict import BlockBasedOptions, Cache, DataBlockIndexType, DBCompressionType, Options
         o = Options(raw_mode=True)
         b = BlockBasedOptions()
         b.set_bloom_filter(10, False)

@@ -22,7 +22,7 @@ import tempfile
 import threading
 import time
 
-from harness import (busy_seconds, disk_bytes, human, in_slices, own_seconds, reset_peak_rss, status_kb, wait_for_idle)
+from harness import busy_seconds, disk_bytes, human, in_slices, own_seconds, reset_peak_rss, status_kb, wait_for_idle
 from kv_engines import ENGINES
 
 KEY_BYTES, VALUE_BYTES = 16, 100

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from phantomdb.cluster.frames import ReplicaReport, Report
-from phantomdb.cluster.groups import map as maps
 from phantomdb.cluster.groups import balancer, placement, steering
+from phantomdb.cluster.groups import map as maps
 from phantomdb.cluster.groups.folders import Folders, Made
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
 from phantomdb.cluster.groups.reports import KNOWN_S, Reports

@@ -7,7 +7,16 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.access.rights import grants_of
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import (
-    TEMPORARY_SCHEMA, Database, DefaultGrant, Function, Grant, Schema, Securable, Sequence, Table, View,
+    TEMPORARY_SCHEMA,
+    Database,
+    DefaultGrant,
+    Function,
+    Grant,
+    Schema,
+    Securable,
+    Sequence,
+    Table,
+    View,
 )
 
 # For each kind of object its privileges, with the letters and in the order of PostgreSQL's ACLs.

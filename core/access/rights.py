@@ -10,7 +10,17 @@ from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.objects import (
-    DEFAULT_SCHEMA, Database, Function, Grant, Policy, RoleDefinition, Schema, Securable, Sequence, Table, View,
+    DEFAULT_SCHEMA,
+    Database,
+    Function,
+    Grant,
+    Policy,
+    RoleDefinition,
+    Schema,
+    Securable,
+    Sequence,
+    Table,
+    View,
 )
 from phantomdb.core.query.errors import InsufficientPrivilege
 from phantomdb.core.roles import BUILT_IN, PUBLIC, AnyRole, Role

@@ -10,7 +10,12 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import NAMED_COUNT
 from phantomdb.core.catalog.objects import Database, RoleDefinition, Securable, Table
 from phantomdb.core.query.errors import (
-    DependentObjects, DuplicateObject, FeatureNotSupported, InvalidGrantOperation, ReservedName, UndefinedObject,
+    DependentObjects,
+    DuplicateObject,
+    FeatureNotSupported,
+    InvalidGrantOperation,
+    ReservedName,
+    UndefinedObject,
 )
 from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, Role
 

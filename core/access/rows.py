@@ -18,7 +18,11 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query import plan
 from phantomdb.core.query.changes.policies import RowChecks
 from phantomdb.core.query.errors import (
-    CheckOptionViolation, ForeignKeyViolation, InsufficientPrivilege, IntegrityViolation, QueryError,
+    CheckOptionViolation,
+    ForeignKeyViolation,
+    InsufficientPrivilege,
+    IntegrityViolation,
+    QueryError,
 )
 from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, facts
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN, PendingChecks, RowTransaction

@@ -51,7 +51,6 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.values import Kind, Type, Value
 
 
-
 def add_column(catalog: Catalog, table: int, definition: ColumnDefinition, missing: Value = None, *,
                fill: bool = False) -> Change:
     """`missing`: the value of the default for existing rows. `fill`: the default has a different value for each row.

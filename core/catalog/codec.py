@@ -88,7 +88,7 @@ _SCALAR_READERS: dict[str, Callable[..., object]] = {
 def encode(value: object) -> bytes:
     """The bytes of a catalog object, expression, plan or value. InvalidArgument: the catalog cannot hold its type, or
     that of something in it. StatementTooComplex: nested too deeply."""
-    from msgpack import Packer                               # imported only by databases that have tables
+    from msgpack import Packer  # imported only by databases that have tables
     packer = Packer(autoreset=False)
     try:
         _pack(value, MAX_DEPTH, packer)

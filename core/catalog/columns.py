@@ -5,7 +5,13 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.constraints import require_strict, without_primary_key
 from phantomdb.core.catalog.dependencies import (
-    columns_of, describe, drop_relations, index_columns_of, require_cascade, uses_column, without_keys_to,
+    columns_of,
+    describe,
+    drop_relations,
+    index_columns_of,
+    require_cascade,
+    uses_column,
+    without_keys_to,
 )
 from phantomdb.core.catalog.objects import Column, Table
 from phantomdb.core.catalog.policies import describe_policy, policies_using, without_policies

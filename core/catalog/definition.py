@@ -23,8 +23,6 @@ from phantomdb.core.catalog.constraints import (
     with_primary_key,
 )
 from phantomdb.core.catalog.dependencies import columns_of, describe, drop_relations, require_cascade, tables_of
-from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS as FLEXIBLE_FIELDS  # noqa: PLC0414  for frontends
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY as FLEXIBLE_KEY  # noqa: PLC0414
 from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA,
     ROW_ID,
@@ -37,6 +35,8 @@ from phantomdb.core.catalog.objects import (
     Table,
     View,
 )
+from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS as FLEXIBLE_FIELDS  # noqa: PLC0414  for frontends
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY as FLEXIBLE_KEY  # noqa: PLC0414
 from phantomdb.core.catalog.work import Change, RebindView, RowWork
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import names
-from phantomdb.core.catalog.columns import drop_column
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.columns import drop_column
 from phantomdb.core.catalog.dependencies import columns_of, require_cascade
 from phantomdb.core.catalog.objects import VALUE_ID, Check, Column, Domain, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, RowWork, ValidateCheck

@@ -10,8 +10,8 @@ from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import names
-from phantomdb.core.catalog.columns import drop_column
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.columns import drop_column
 from phantomdb.core.catalog.dependencies import describe, drop_relations, parts, require_cascade
 from phantomdb.core.catalog.objects import CatalogObject, Column, Function, StoredExpression, Table
 from phantomdb.core.catalog.policies import without_policies

@@ -210,7 +210,7 @@ def _read(transaction: KeyTransaction, sequence: Sequence) -> _State | None:
     data = transaction.kv.get(counter_key(sequence.id))
     if data is None:
         return None
-    from msgpack import unpackb                              # not needed by transactions without numbers
+    from msgpack import unpackb  # not needed by transactions without numbers
     try:
         last, is_called = unpackb(data)
         if type(last) is not int or type(is_called) is not bool:

@@ -14,8 +14,8 @@ from phantomdb.core.storage.feed import WAIT_MS, open_feed
 from phantomdb.core.tables.subscription import Subscription
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.feed import Feed
     from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.storage.feed import Feed
     from phantomdb.core.storage.store import LocalStore
 
 QUEUED_BYTES_MAX = 256 << 20             # that a listener may leave untaken

@@ -16,7 +16,12 @@ from typing import NamedTuple, NoReturn
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import (
-    CannotCoerce, DatatypeMismatch, FeatureNotSupported, UndefinedColumn, UndefinedFunction, UndefinedParameter,
+    CannotCoerce,
+    DatatypeMismatch,
+    FeatureNotSupported,
+    UndefinedColumn,
+    UndefinedFunction,
+    UndefinedParameter,
 )
 from phantomdb.core.query.functions.registry import FunctionKind, Resolved, resolve
 from phantomdb.core.query.values import coercion
@@ -24,8 +29,23 @@ from phantomdb.core.query.values.coercion import Context
 from phantomdb.core.query.values.numbers import numeric_in_range
 from phantomdb.core.query.values.parameters import foreign
 from phantomdb.core.values import (
-    ANY, BIGINT, BOOL, DOUBLE, INT, MAX_DECIMAL_PRECISION, NULL, NUMERIC, OBJECT_NAMES, OID, TEXT, TIMETZ, Kind, Type,
-    Value, array, decimal,
+    ANY,
+    BIGINT,
+    BOOL,
+    DOUBLE,
+    INT,
+    MAX_DECIMAL_PRECISION,
+    NULL,
+    NUMERIC,
+    OBJECT_NAMES,
+    OID,
+    TEXT,
+    TIMETZ,
+    Kind,
+    Type,
+    Value,
+    array,
+    decimal,
 )
 
 COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}

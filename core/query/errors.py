@@ -9,7 +9,6 @@ from typing import ClassVar
 
 from phantomdb.core.errors import PhantomError
 
-
 MESSAGE_CHARACTERS_MAX = 1000
 
 

@@ -25,19 +25,24 @@ from phantomdb.core.query import context as statement_context
 from phantomdb.core.query import plan
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import (
-    InvalidSavepoint, InvalidTransactionState, QueryError, ReadOnlyTransaction, StatementTooComplex, TransactionAborted,
+    InvalidSavepoint,
+    InvalidTransactionState,
+    QueryError,
+    ReadOnlyTransaction,
+    StatementTooComplex,
+    TransactionAborted,
 )
 from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.prepared import PreparedQueries
 from phantomdb.core.query.planning.facts import WRITES, facts
 from phantomdb.core.query.planning.rewrite import walk
-from phantomdb.core.query.session_services import SessionLocks, SessionSequences
 from phantomdb.core.query.session_routines import SessionRoutines, SettingsOnDemand
+from phantomdb.core.query.session_services import SessionLocks, SessionSequences
 from phantomdb.core.query.session_state import Cursor, OpenDatabase, SessionSettings, SessionState
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.stopping import thread
-from phantomdb.core.tables.temporary import mark
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, LockMark, Tries
+from phantomdb.core.tables.temporary import mark
 
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded

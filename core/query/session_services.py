@@ -8,7 +8,10 @@ from phantomdb.core.catalog.catalog import relation_named
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
-    LockNotAvailable, UndefinedObject, UndefinedTable, WrongObjectType,
+    LockNotAvailable,
+    UndefinedObject,
+    UndefinedTable,
+    WrongObjectType,
 )
 from phantomdb.core.roles import Role
 

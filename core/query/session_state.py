@@ -80,7 +80,7 @@ def require(role: AnyRole, least: Role, what: str) -> None:
 
 
 def _rights_of(catalog: Catalog, role: AnyRole) -> Rights:
-    from phantomdb.core.access.rights import rights_of       # the admin's statements never need it
+    from phantomdb.core.access.rights import rights_of  # the admin's statements never need it
     return rights_of(catalog, role)
 
 

@@ -47,7 +47,13 @@ from phantomdb.core.errors import (
 from phantomdb.core.options import Options
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.file_names import (
-    CURRENT, FORMAT, MANIFEST_NAME, all_numbered, is_unfinished, manifest_name, numbered,
+    CURRENT,
+    FORMAT,
+    MANIFEST_NAME,
+    all_numbered,
+    is_unfinished,
+    manifest_name,
+    numbered,
 )
 from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFileMeta
 

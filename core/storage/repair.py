@@ -35,8 +35,19 @@ from phantomdb.core.errors import CorruptionError, NewerFormat, PhantomError, St
 from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.checkpoint import copy_file, link_or_copy
-from phantomdb.core.storage.file_names import (COLUMN_COPIES, CURRENT, FORMAT, LOCK, MANIFEST_NAME, OPTIONS,
-                                               all_numbered, is_ours, log_name, table_name, values_name)
+from phantomdb.core.storage.file_names import (
+    COLUMN_COPIES,
+    CURRENT,
+    FORMAT,
+    LOCK,
+    MANIFEST_NAME,
+    OPTIONS,
+    all_numbered,
+    is_ours,
+    log_name,
+    table_name,
+    values_name,
+)
 from phantomdb.core.storage.manifest import Manifest, check_format, salvage_records, write_format
 from phantomdb.core.storage.salvage import DamagedTable, Entry, FileReport, Loss, RepairReport, Tombstone
 from phantomdb.core.storage.tree import Edit, TableMeta, Tree, ValueFileMeta, table_meta, table_properties

@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core import machine
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.storage import picker, stored_options
-from phantomdb.core.storage.background import Background
 from phantomdb.core.errors import ClockWasAhead, NodeFolder, PhantomError
 from phantomdb.core.options import STORED, Options, StoredValue
+from phantomdb.core.storage import picker, stored_options
+from phantomdb.core.storage.background import Background
 from phantomdb.core.storage.file_names import COLUMN_COPIES, OPTIONS
+from phantomdb.core.storage.store_files import StoreFiles
 from phantomdb.core.storage.stored_options import StoredOptions
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
-from phantomdb.core.storage.store_files import StoreFiles
 from phantomdb.core.storage.tree import Tree
 
 if TYPE_CHECKING:

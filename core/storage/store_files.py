@@ -19,11 +19,10 @@ from phantomdb.core._ext.storage.files import BridgedFileSystem, PosixFileSystem
 from phantomdb.core._ext.storage.folders import FolderLock
 from phantomdb.core._ext.storage.replay import recover
 from phantomdb.core._ext.storage.table import TableHandle
-from phantomdb.core.errors import (CorruptionError, FileAlreadyExists, FileMissing, NodeFolder,
-                                   StorageError)
+from phantomdb.core.errors import CorruptionError, FileAlreadyExists, FileMissing, NodeFolder, StorageError
+from phantomdb.core.options import Options
 from phantomdb.core.storage.file_names import CURRENT, FORMAT, LOCK, NODE, REPLACE, numbered, table_name, values_name
 from phantomdb.core.storage.manifest import Manifest, check_format, database_exists, holds_files, orphans, write_format
-from phantomdb.core.options import Options
 from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFileMeta, table_properties
 

@@ -181,7 +181,7 @@ class KeyTransaction(Resource):
         self._holder.locked[key] = None
 
     def mark_locks(self) -> LockMark:
-        from phantomdb.core._ext.storage.claim_marks import mark_claims      # only savepoints need the module
+        from phantomdb.core._ext.storage.claim_marks import mark_claims  # only savepoints need the module
         return LockMark(len(self._holder.locked or ()), mark_claims(self.core))
 
     def release_since(self, mark: LockMark) -> None:
@@ -269,7 +269,7 @@ class KeyTransaction(Resource):
         return obstacle
 
     def _unsettled_keys(self) -> list[bytes]:
-        from phantomdb.core._ext.storage.unsettled import unsettled_keys      # only needed after a wait
+        from phantomdb.core._ext.storage.unsettled import unsettled_keys  # only needed after a wait
         return unsettled_keys(self.core, TURN_KEYS)
 
     def leave_turn(self) -> None:
@@ -375,7 +375,7 @@ class Tries:
         if left_s < self._pause_s or (self._lock_timeout_s and _is_timeout(conflict)):
             raise conflict
         if transaction is None or not transaction._wait_out(conflict, self._lock_timeout_s or left_s):
-            from random import uniform                       # only needed here
+            from random import uniform  # only needed here
             time.sleep(uniform(0, self._pause_s))
             self._pause_s = min(2 * self._pause_s, LONGEST_PAUSE_S)
         if transaction is not None:

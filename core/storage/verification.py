@@ -30,8 +30,16 @@ from phantomdb.core._ext.storage.table_file import TableFile
 from phantomdb.core._ext.storage.value_file import ValueFile, unpack_pointer
 from phantomdb.core.errors import CorruptionError, FileMissing, NewerFormat, PhantomError, StorageError
 from phantomdb.core.storage import stored_options
-from phantomdb.core.storage.file_names import (CURRENT, FORMAT, LOCK, OPTIONS, all_numbered, log_name, table_name,
-                                               values_name)
+from phantomdb.core.storage.file_names import (
+    CURRENT,
+    FORMAT,
+    LOCK,
+    OPTIONS,
+    all_numbered,
+    log_name,
+    table_name,
+    values_name,
+)
 from phantomdb.core.storage.manifest import Manifest, check_format, database_exists, holds_files
 from phantomdb.core.storage.tree import TableMeta, Tree
 

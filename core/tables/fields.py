@@ -29,7 +29,19 @@ from phantomdb.core.query import context
 from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.roles import Role
 from phantomdb.core.values import (
-    ANY, BIGINT, BOOL, BYTES, DOUBLE, JSON, JSON_NULL, NUMERIC, TEXT, TIMESTAMPTZ, Kind, Type, array,
+    ANY,
+    BIGINT,
+    BOOL,
+    BYTES,
+    DOUBLE,
+    JSON,
+    JSON_NULL,
+    NUMERIC,
+    TEXT,
+    TIMESTAMPTZ,
+    Kind,
+    Type,
+    array,
 )
 
 if TYPE_CHECKING:
@@ -84,7 +96,7 @@ class KnownFields:
 
 
 def known_fields(fields: Iterable[Field]) -> KnownFields:
-    from hashlib import blake2b                              # imports OpenSSL
+    from hashlib import blake2b  # imports OpenSSL
     listed = tuple(fields)
     text = repr([_summary(field) for field in listed])
     return KnownFields(listed, int.from_bytes(blake2b(text.encode("utf-8", "surrogatepass"), digest_size=8).digest()))

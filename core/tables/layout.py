@@ -14,13 +14,23 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_format import RowFormat
 from phantomdb.core._ext.rows.row_reader import (
-    FROM_KEY, FROM_NOTHING, FROM_RECORD, FROM_ROW_KEY, FROM_WHOLE_RECORD, RowReader,
+    FROM_KEY,
+    FROM_NOTHING,
+    FROM_RECORD,
+    FROM_ROW_KEY,
+    FROM_WHOLE_RECORD,
+    RowReader,
 )
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.values.field_path import FieldPath
 from phantomdb.core._ext.values.record import RecordCodec
 from phantomdb.core.catalog.objects import (
-    FLEXIBLE_FIELDS, FLEXIBLE_KEY, ROW_ID, Column, IndexState, Table,
+    FLEXIBLE_FIELDS,
+    FLEXIBLE_KEY,
+    ROW_ID,
+    Column,
+    IndexState,
+    Table,
 )
 from phantomdb.core.query.plan import ROW_KEY, ROW_RECORD, FieldSource, Source
 from phantomdb.core.query.rows.evaluate import compile_expression

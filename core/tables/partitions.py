@@ -7,7 +7,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Action
-from phantomdb.core.catalog.work import TransferRows, RefuseRows
+from phantomdb.core.catalog.work import RefuseRows, TransferRows
 from phantomdb.core.query.errors import CheckViolation
 from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables.index_layout import Row

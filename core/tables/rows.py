@@ -22,9 +22,9 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import ForeignKey, Index, Table
     from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.layout import TableLayout
-    from phantomdb.core.storage.transactions import KeyTransaction
 
 
 class _Mark:

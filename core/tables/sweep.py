@@ -14,11 +14,11 @@ from typing import NamedTuple
 
 from phantomdb.core.catalog.objects import IndexState, Table
 from phantomdb.core.query.errors import IntegrityViolation
+from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction, TableStore
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.work import run_step
-from phantomdb.core.storage.transactions import KeyTransaction
 
 BATCH_ROWS = 200
 

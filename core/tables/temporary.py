@@ -14,7 +14,14 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import (
-    CATALOG_PREFIX, UPKEEP, after, counter_key, id_range, restart_key, statistics_key, upkeep_key,
+    CATALOG_PREFIX,
+    UPKEEP,
+    after,
+    counter_key,
+    id_range,
+    restart_key,
+    statistics_key,
+    upkeep_key,
 )
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, CatalogObject, Schema, Table
 

@@ -8,7 +8,12 @@ from phantomdb.core._ext.values.document import encode, to_json_text
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import ForeignKey, Index, Table
 from phantomdb.core.query.errors import (
-    CannotCoerce, CheckOptionViolation, CheckViolation, ForeignKeyViolation, NotNullViolation, UniqueViolation,
+    CannotCoerce,
+    CheckOptionViolation,
+    CheckViolation,
+    ForeignKeyViolation,
+    NotNullViolation,
+    UniqueViolation,
 )
 from phantomdb.core.query.values.casts import to_text
 from phantomdb.core.values import Type, Value

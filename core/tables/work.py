@@ -25,22 +25,23 @@ from phantomdb.core.catalog.objects import IndexState, Table
 from phantomdb.core.catalog.work import (
     BuildIndex,
     Change,
+    ConvertColumn,
     DropRange,
     EndAtCommit,
     FillColumn,
     MoveRows,
     RebindView,
     RefuseRows,
-    TransferRows,
     RewriteRows,
     RowWork,
-    ConvertColumn,
+    TransferRows,
     ValidateCheck,
     ValidateForeignKey,
     ValidateNotNull,
 )
 from phantomdb.core.query.errors import UniqueViolation
 from phantomdb.core.query.rows.evaluate import compile_expression
+from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.tables import partitions, violations
 from phantomdb.core.tables.constraints import reference_of
 from phantomdb.core.tables.documents import document_index
@@ -49,7 +50,6 @@ from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, RowTransaction, TableStore
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.writer import TableWriter
-from phantomdb.core.storage.transactions import KeyTransaction, run
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import Isolation

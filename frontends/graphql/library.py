@@ -14,7 +14,10 @@ from graphql import GraphQLArgument, GraphQLError, GraphQLScalarType, ValueNode,
 if TYPE_CHECKING or version_info >= (3, 3):
     from graphql import GraphQLDefaultInput
     from graphql.execution.values import (
-        VariableValues, get_argument_values, get_directive_values, get_variable_values,
+        VariableValues,
+        get_argument_values,
+        get_directive_values,
+        get_variable_values,
     )
 
     def scalar_type(name: str, read: Callable[[Any], Any], read_literal: Callable[[ValueNode, Any], Any],

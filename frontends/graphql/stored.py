@@ -9,8 +9,16 @@ from hashlib import sha256
 from typing import Any
 
 from graphql import (
-    REMOVE, DocumentNode, FieldNode, FragmentDefinitionNode, GraphQLError, Visitor, parse, print_ast,
-    separate_operations, visit,
+    REMOVE,
+    DocumentNode,
+    FieldNode,
+    FragmentDefinitionNode,
+    GraphQLError,
+    Visitor,
+    parse,
+    print_ast,
+    separate_operations,
+    visit,
 )
 
 from phantomdb.core.bounded import Bounded

@@ -17,16 +17,35 @@ from typing import IO, TYPE_CHECKING, cast
 
 from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError
 from phantomdb.core.query.errors import (
-    DuplicateCursor, DuplicateStatement, FeatureNotSupported, IntegrityViolation, NotInThatState, SessionTerminated,
-    StatementCancelled, SyntaxFailure, TransactionAborted, UndefinedCursor, UndefinedStatement,
+    DuplicateCursor,
+    DuplicateStatement,
+    FeatureNotSupported,
+    IntegrityViolation,
+    NotInThatState,
+    SessionTerminated,
+    StatementCancelled,
+    SyntaxFailure,
+    TransactionAborted,
+    UndefinedCursor,
+    UndefinedStatement,
 )
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.fields import read_bind
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat
 from phantomdb.frontends.postgres.idling import IdleTimer
 from phantomdb.frontends.postgres.messages import (
-    BIND_COMPLETE, CLOSE_COMPLETE, COPY_DONE, EMPTY_QUERY, INT32, PARSE_COMPLETE, SUSPENDED, UINT16, UINT32, Fields,
-    ProtocolViolation, message,
+    BIND_COMPLETE,
+    CLOSE_COMPLETE,
+    COPY_DONE,
+    EMPTY_QUERY,
+    INT32,
+    PARSE_COMPLETE,
+    SUSPENDED,
+    UINT16,
+    UINT32,
+    Fields,
+    ProtocolViolation,
+    message,
 )
 from phantomdb.frontends.postgres.portals import Portal, Prepared, TextFormats, adopted, require_types
 from phantomdb.frontends.postgres.quick import Quick

@@ -15,7 +15,13 @@ from phantomdb.core.query.values.binary import binary_reader, binary_writer, dec
 from phantomdb.core.query.values.casts import caster, writer
 from phantomdb.core.values import JSON, TEXT, VOID, Kind, Type, array
 from phantomdb.frontends.postgres._ext.fields import (
-    BINARY_INTEGER, BOOLEAN, CALL, INTEGER, UTF8, RowWriter, ValueReader,
+    BINARY_INTEGER,
+    BOOLEAN,
+    CALL,
+    INTEGER,
+    UTF8,
+    RowWriter,
+    ValueReader,
 )
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
 from phantomdb.frontends.sql.statements import Columns

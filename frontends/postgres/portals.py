@@ -12,7 +12,12 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core.query.values.binary import shown_oid
 from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.postgres.formats import (
-    BINARY_FORMAT, TEXT_FORMAT, RowFormat, depends_on_settings, type_for, value_reader,
+    BINARY_FORMAT,
+    TEXT_FORMAT,
+    RowFormat,
+    depends_on_settings,
+    type_for,
+    value_reader,
 )
 from phantomdb.frontends.postgres.messages import ProtocolViolation, ResultTypeChanged
 from phantomdb.frontends.sql.statements import Columns, Cursor, Description, PreparedStatement, Statement, Statements

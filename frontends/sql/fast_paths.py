@@ -75,6 +75,6 @@ def described(session: Session, bound: BoundStatement, parameters: Parameters, i
         return "none (sql_many_rows)"
     if isinstance(fast, FastQuery | FastChange):
         return "none (sql_many_rows)" if not is_for_rows else "query" if isinstance(fast, FastQuery) else "change"
-    from phantomdb.core.query.fast.changes import SessionChange      # it loads the modules for tables
+    from phantomdb.core.query.fast.changes import SessionChange  # it loads the modules for tables
     assert isinstance(fast, SessionChange)
     return "change in the session" if fast.needs_session else "change, or in the session if its triggers need one"

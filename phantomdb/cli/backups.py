@@ -7,7 +7,8 @@ from pathlib import Path
 from phantomdb.cli.output import console, print_json, print_table, progress, size
 from phantomdb.core.backups.archive import Contents
 from phantomdb.core.backups.places import place_at
-from phantomdb.core.backups.restore import restore as restore_archive, shown
+from phantomdb.core.backups.restore import restore as restore_archive
+from phantomdb.core.backups.restore import shown
 from phantomdb.core.errors import InvalidArgument
 
 

@@ -9,8 +9,18 @@ from collections.abc import Callable, Iterable
 from itertools import islice
 from pathlib import Path
 
-from phantomdb.cli.output import (Facts, cell, is_timestamp, print_facts, print_json, print_table, short, size,
-                                  text_of, time_of)
+from phantomdb.cli.output import (
+    Facts,
+    cell,
+    is_timestamp,
+    print_facts,
+    print_json,
+    print_table,
+    short,
+    size,
+    text_of,
+    time_of,
+)
 from phantomdb.core._ext.storage.constants import KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.files import PosixFileSystem
 from phantomdb.core.errors import FileMissing, InvalidArgument

@@ -22,8 +22,8 @@ from typing import Any, NamedTuple
 
 from phantomdb.client.servers import FolderServer
 from phantomdb.core.errors import PhantomError
-from phantomdb.protocol import link
 from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.protocol import link
 from phantomdb.protocol.answers import VERSION, Done, Failure, Welcome
 from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import ConnectionLost, NotLeader, error_of

@@ -13,11 +13,24 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import (
-    CommitUnknown, DatabaseClosed, DiskFull, GroupUnavailable, LimitExceeded, NotLeader, OutOfMemory, PhantomError,
-    RetryableConflict, WritesStopped,
+    CommitUnknown,
+    DatabaseClosed,
+    DiskFull,
+    GroupUnavailable,
+    LimitExceeded,
+    NotLeader,
+    OutOfMemory,
+    PhantomError,
+    RetryableConflict,
+    WritesStopped,
 )
 from phantomdb.core.query.errors import (
-    InsufficientPrivilege, LockNotAvailable, OutOfQueryMemory, QueryError, StatementCancelled, StatementTimeout,
+    InsufficientPrivilege,
+    LockNotAvailable,
+    OutOfQueryMemory,
+    QueryError,
+    StatementCancelled,
+    StatementTimeout,
 )
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 

@@ -15,7 +15,12 @@ from difflib import get_close_matches
 import pyarrow as pa
 from pyarrow import flight
 from pyspark.sql.datasource import (
-    DataSource, DataSourceArrowWriter, DataSourceReader, Filter, InputPartition, WriterCommitMessage,
+    DataSource,
+    DataSourceArrowWriter,
+    DataSourceReader,
+    Filter,
+    InputPartition,
+    WriterCommitMessage,
 )
 from pyspark.sql.pandas.types import from_arrow_schema, to_arrow_schema
 from pyspark.sql.types import StructType

@@ -14,11 +14,19 @@ from sqlalchemy.dialects import postgresql as pg
 from sqlalchemy.dialects.postgresql.base import PGDialect
 from sqlalchemy.engine.reflection import ObjectKind, ObjectScope, cache
 
+from phantomdb.core.catalog.objects import (
+    TEMPORARY_SCHEMA,
+    Column,
+    ForeignKey,
+    Index,
+    IndexState,
+    Schema,
+    Sequence,
+    Table,
+    View,
+)
 from phantomdb.core.catalog.system import definitions, written
 from phantomdb.core.catalog.system import objects as o
-from phantomdb.core.catalog.objects import (
-    TEMPORARY_SCHEMA, Column, ForeignKey, Index, IndexState, Schema, Sequence, Table, View,
-)
 from phantomdb.core.query import context
 from phantomdb.core.values import Kind, Type
 

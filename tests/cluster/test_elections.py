@@ -8,8 +8,7 @@ from steps import Group
 
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import State
-from phantomdb.cluster.messages import (Append, AppendReply, Heartbeat, HeartbeatReply, TakeOver, VoteReply,
-                                        VoteRequest)
+from phantomdb.cluster.messages import Append, AppendReply, Heartbeat, HeartbeatReply, TakeOver, VoteReply, VoteRequest
 from phantomdb.cluster.raft import Role
 from phantomdb.cluster.raft_state import Impossible, Settings
 

@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import Any
 
 import httpx
-import phantomdb
 import pytest
 from servers import Server, are_equal, eventually, status
 from typer.testing import CliRunner
 from websockets.sync.client import connect
 from websockets.typing import Subprotocol
 
+import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.core.roles import Role
 from phantomdb.server.certificates import LOOK_S

@@ -5,11 +5,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import phantomdb
 import pyarrow as pa
 import pytest
 from servers import Nearby, eventually
 
+import phantomdb
 from phantomdb.core.query.errors import UniqueViolation
 
 ROWS = 40_000                            # 5 MB, and a transaction spills beyond 1.2 MB

@@ -9,8 +9,8 @@ from random import Random
 
 import httpx
 import pytest
-from isolation_checker import Workload
 from hosts import PEER_PORT, SWITCH, Host, Network, inside
+from isolation_checker import Workload
 from servers import eventually
 
 import phantomdb

@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Any
 
 import httpx
-import phantomdb
 import pytest
 from msgspec import structs
 from servers import Nearby, are_equal, eventually, status
 from typer.testing import CliRunner
 
+import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, compared, nodes_at
 from phantomdb.client.errors import Unauthorized

@@ -3,11 +3,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import phantomdb
 import pytest
 from servers import Nearby, are_equal, eventually, status
 from typer.testing import CliRunner
 
+import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, nodes_at
 from phantomdb.cluster import members, recovery

@@ -17,9 +17,9 @@ from typer.testing import CliRunner
 
 import phantomdb
 from phantomdb.cli.app import app
-from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.client.cluster import ask, nodes_at
 from phantomdb.client.errors import Unauthorized
+from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import InvalidArgument, NodeFolder
 from phantomdb.core.roles import Role
 from phantomdb.server.cluster import home as homes

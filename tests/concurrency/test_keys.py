@@ -15,8 +15,8 @@ import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import IntegrityViolation
-from phantomdb.core.tables.agreement import check_tables
 from phantomdb.core.storage.transactions import Isolation
+from phantomdb.core.tables.agreement import check_tables
 from phantomdb.frontends.sql.frontend import SqlSession
 
 THREADS, STEPS = 4, 40

@@ -5,9 +5,10 @@ import asyncio
 from pathlib import Path
 from typing import Annotated
 
-import phantomdb
 from beanie import Document, Indexed, Link, init_beanie
 from pydantic import BaseModel
+
+import phantomdb
 
 
 class Category(BaseModel):

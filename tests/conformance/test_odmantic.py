@@ -4,10 +4,10 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-
-import phantomdb
 from odmantic import EmbeddedModel, Field, Model, Reference, SyncEngine
 from odmantic.exceptions import DuplicateKeyError
+
+import phantomdb
 
 
 class Publisher(Model):

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 from marshmallow import ValidationError
-
-import phantomdb
 from umongo import Document, EmbeddedDocument, fields, validate
 from umongo.frameworks import PyMongoInstance
+
+import phantomdb
 
 
 def test_umongo(tmp_path: Path) -> None:

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import httpx
 import pytest
-
-import phantomdb
 from server_tools import serving
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
+
+import phantomdb
 
 CLIENTS = 4
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import phantomdb
 import phantomdb.frontends.document.collection
-import phantomdb.frontends.document.frontend                 # has the real class before it is replaced
+import phantomdb.frontends.document.frontend  # has the real class before it is replaced
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.documents import RemoteCollection
 from phantomdb.protocol.servers import Server, Servers, Target

@@ -7,7 +7,19 @@ from contextlib import closing
 
 import pytest
 from postgres_wire import (
-    COPY_DONE, SYNC, Wire, bind, close, describe, execute, letters, message, parse, query, served, startup,
+    COPY_DONE,
+    SYNC,
+    Wire,
+    bind,
+    close,
+    describe,
+    execute,
+    letters,
+    message,
+    parse,
+    query,
+    served,
+    startup,
 )
 from waiting import until
 

@@ -10,7 +10,20 @@ from typing import Any
 import pytest
 from postgres_server import PostgresServer
 from postgres_wire import (
-    COPY_DONE, FLUSH, SYNC, Wire, bind, close, describe, execute, letters, message, parse, query, startup, texts,
+    COPY_DONE,
+    FLUSH,
+    SYNC,
+    Wire,
+    bind,
+    close,
+    describe,
+    execute,
+    letters,
+    message,
+    parse,
+    query,
+    startup,
+    texts,
 )
 
 SETUP = """CREATE TABLE t (id integer PRIMARY KEY, name text, price numeric(6, 2));

@@ -32,7 +32,6 @@ from phantomdb.core.query.values.json import write_json
 from phantomdb.core.values import Interval
 from phantomdb.frontends.sql.frontend import SqlSession
 
-
 QUERIES_PER_SCHEMA = 6
 EXECUTORS = ("auto", "vector", "copy", "row")
 

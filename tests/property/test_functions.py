@@ -20,14 +20,15 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from phantomdb.core.query import context
-from phantomdb.core.query.vector import arrow_values, casts as cast_duckdb, functions
-from phantomdb.core.query.values import casts
-from phantomdb.core.query.vector.casts import FREE_SCALE
-from phantomdb.core.query.values.numbers import round_half_away, to_real
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.functions import registry
-from phantomdb.core.query.vector.lower_literals import literal
 from phantomdb.core.query.functions.registry import FunctionKind, Like, Overload, Resolved, Volatility
+from phantomdb.core.query.values import casts
+from phantomdb.core.query.values.numbers import round_half_away, to_real
+from phantomdb.core.query.vector import arrow_values, functions
+from phantomdb.core.query.vector import casts as cast_duckdb
+from phantomdb.core.query.vector.casts import FREE_SCALE
+from phantomdb.core.query.vector.lower_literals import literal
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -54,7 +55,6 @@ from phantomdb.core.values import (
     decimal,
     varchar,
 )
-
 
 NOW = context.StatementContext(now=datetime.datetime(2024, 2, 29, 12, 30, tzinfo=datetime.UTC),
                                timezone="Europe/Berlin")

@@ -7,12 +7,12 @@
 """
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
-import json
 import msgspec
 
 import phantomdb

@@ -20,8 +20,8 @@ import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.server import ServerOptions, application
 from phantomdb.server.connections import http_config
-from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.listening import listen
+from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.service import Service
 
 ITEMS = """

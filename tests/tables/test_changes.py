@@ -11,8 +11,14 @@ import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import (
-    CardinalityViolation, CheckViolation, ForeignKeyViolation, NotNullViolation, NumericValueOutOfRange, QueryError,
-    TriggeredDataChange, UniqueViolation,
+    CardinalityViolation,
+    CheckViolation,
+    ForeignKeyViolation,
+    NotNullViolation,
+    NumericValueOutOfRange,
+    QueryError,
+    TriggeredDataChange,
+    UniqueViolation,
 )
 from phantomdb.core.query.session import Session
 from phantomdb.core.tables.agreement import check_tables

@@ -4,7 +4,6 @@ from __future__ import annotations
 import itertools
 from typing import Any
 
-
 from phantomdb.core.catalog import definition as define
 from phantomdb.core.catalog.catalog import PUBLIC_ID, Catalog
 from phantomdb.core.catalog.constraints import KeyDefinition
@@ -19,6 +18,7 @@ from phantomdb.core.values import (
     INT,
     Type,
 )
+
 
 def fresh() -> Catalog:
     return Catalog(new_id=itertools.count(3).__next__)

@@ -15,8 +15,8 @@ import pyarrow as pa
 from phantomdb.core.query import plan as p
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.vector import values as vector_values
-from phantomdb.core.query.vector.executor import VectorExecutor
 from phantomdb.core.query.vector.connections import Stream
+from phantomdb.core.query.vector.executor import VectorExecutor
 from phantomdb.core.values import BOOL, DOUBLE, INT, TEXT, Type
 
 _numbers = itertools.count(1)

@@ -28,10 +28,10 @@ import pymongo
 from pymongo import results
 
 import phantomdb
-from phantomdb.protocol import frames
-from phantomdb.protocol.values import packed, unpacked
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.values import JSON_NULL, Interval, JsonNull
+from phantomdb.protocol import frames
+from phantomdb.protocol.values import packed, unpacked
 from phantomdb.server.node.loop import NodeServer
 
 FILE = Path(__file__).parents[1] / "vectors" / "protocol.json"

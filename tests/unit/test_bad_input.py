@@ -11,10 +11,10 @@ from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
-import phantomdb
 import pytest
 from statements import STATEMENTS, Target, damaged, fuzz, tokens_of
 
+import phantomdb
 from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.core.query.errors import (
     CharacterNotInRepertoire,

@@ -25,8 +25,8 @@ from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import AnswerLost, CommitUnknown, ConnectionLost, TransactionLost
 from phantomdb.core import errors
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.protocol.drivers import BLOCKING
+from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.protocol.transport import within
 from phantomdb.server.node import receipts, sessions
 from phantomdb.server.node.loop import NodeServer

@@ -31,7 +31,6 @@ from phantomdb.core.values import (
     TEXT,
 )
 
-
 # -------------------------------------------------------------------- drop
 
 def test_drop_a_table_with_what_is_its_own() -> None:

@@ -51,7 +51,6 @@ from phantomdb.core.values import (
     varchar,
 )
 
-
 # -------------------------------------------------------------------- tables
 
 def test_create_table() -> None:

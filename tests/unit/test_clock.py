@@ -4,8 +4,9 @@ from __future__ import annotations
 import datetime
 import time
 
-import phantomdb
 import pytest
+
+import phantomdb
 from phantomdb.core.errors import ClockWasAhead
 
 

@@ -15,7 +15,13 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from phantomdb.core._ext.storage.compaction import (
-    Cancel, CompactionCancelled, CompactionResult, RateLimiter, ValueLogHandle, write_tables)
+    Cancel,
+    CompactionCancelled,
+    CompactionResult,
+    RateLimiter,
+    ValueLogHandle,
+    write_tables,
+)
 from phantomdb.core._ext.storage.files import BridgedFileSystem, PosixFileSystem
 from phantomdb.core._ext.storage.memtable import MemtableHandle
 from phantomdb.core._ext.storage.retention import Retention, joined_tombstones

@@ -14,9 +14,17 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors import (DatabaseClosed, FileMissing, ForkedProcess,
-                                   InvalidArgument, LimitExceeded, PhantomError, SnapshotClosed,
-                                   SnapshotTooOld, TransactionClosed)
+from phantomdb.core.errors import (
+    DatabaseClosed,
+    FileMissing,
+    ForkedProcess,
+    InvalidArgument,
+    LimitExceeded,
+    PhantomError,
+    SnapshotClosed,
+    SnapshotTooOld,
+    TransactionClosed,
+)
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import limits
 

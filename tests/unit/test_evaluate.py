@@ -11,13 +11,28 @@ import pytest
 
 from phantomdb.core._ext.rows.row_expressions import Arithmetic, EvaluationContext
 from phantomdb.core.query.errors import (
-    CardinalityViolation, DivisionByZero, FeatureNotSupported, InvalidTextRepresentation, QueryError,
+    CardinalityViolation,
+    DivisionByZero,
+    FeatureNotSupported,
+    InvalidTextRepresentation,
+    QueryError,
     StatementTooComplex,
 )
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.functions.registry import FunctionKind, Overload, Volatility
 from phantomdb.core.query.plan import (
-    FALSE, TRUE, AggregateCall, Call, Case, Cast, Column, Expression, Literal, Parameter, Subquery, SubqueryKind,
+    FALSE,
+    TRUE,
+    AggregateCall,
+    Call,
+    Case,
+    Cast,
+    Column,
+    Expression,
+    Literal,
+    Parameter,
+    Subquery,
+    SubqueryKind,
     Values,
 )
 from phantomdb.core.query.rows import evaluate

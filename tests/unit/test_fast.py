@@ -15,16 +15,22 @@ from hypothesis import strategies as st
 import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.fast.statements import FastChange
+from phantomdb.core.query.errors import (
+    CheckViolation,
+    NotNullViolation,
+    QueryError,
+    ReadOnlyTransaction,
+    TransactionAborted,
+    UniqueViolation,
+)
 from phantomdb.core.query.fast.changes import SessionChange
 from phantomdb.core.query.fast.queries import FastQuery
-from phantomdb.core.query.errors import (
-    CheckViolation, NotNullViolation, QueryError, ReadOnlyTransaction, TransactionAborted, UniqueViolation,
-)
+from phantomdb.core.query.fast.statements import FastChange
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.plan_cache import BoundStatement, PlanCache
+
 
 @pytest.fixture
 def db() -> Iterator[phantomdb.Database]:

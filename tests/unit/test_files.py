@@ -19,7 +19,14 @@ from hypothesis import strategies as st
 
 from phantomdb.core import errors
 from phantomdb.core._ext.storage.files import (
-    CREATE, READ, WRITE, BridgedFileSystem, File, FileSystem, PosixFileSystem, maps_files_on,
+    CREATE,
+    READ,
+    WRITE,
+    BridgedFileSystem,
+    File,
+    FileSystem,
+    PosixFileSystem,
+    maps_files_on,
 )
 from phantomdb.core.filesystems import MemoryFileSystem
 

@@ -14,7 +14,8 @@ from phantomdb.core.query import context
 from phantomdb.core.query.errors import QueryError
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.functions.registry import FunctionKind
-from phantomdb.core.query.vector import arrow_values, functions as vector_functions
+from phantomdb.core.query.vector import arrow_values
+from phantomdb.core.query.vector import functions as vector_functions
 from phantomdb.core.values import (
     BIGINT,
     BOOL,

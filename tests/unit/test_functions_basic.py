@@ -13,8 +13,6 @@ from phantomdb.core.query.errors import UndefinedObject
 from phantomdb.core.query.functions import registry
 from phantomdb.core.values import BIGINT, BOOL, INT, JSON, REAL, SMALLINT, TEXT, Interval, array, char, decimal
 
-
-
 D = Decimal
 
 

@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.storage.timestamps import moment_of, timestamp_of
 from phantomdb.core.errors import DatabaseClosed, FeedLost, InvalidArgument, SnapshotTooOld
+from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import UndefinedTable
 from phantomdb.core.storage.feed import Batch, Change
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.timestamps import moment_of, timestamp_of
 
 Opener = Callable[..., phantomdb.Database]
 

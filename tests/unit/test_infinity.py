@@ -8,13 +8,13 @@ from collections.abc import Iterator
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.protocol.values import packed, unpacked
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import DatetimeOutOfRange
 from phantomdb.core.query.values.infinite import infinite
 from phantomdb.core.values import DATE
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.protocol.values import packed, unpacked
 
 ALL = [infinite(*kind, sign) for kind in ((False, False), (True, False), (True, True)) for sign in (1, -1)]
 

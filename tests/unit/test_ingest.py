@@ -14,8 +14,15 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.database import Database
-from phantomdb.core.errors import (DatabaseClosed, DiskFull, FeedLost, InvalidArgument, LimitExceeded,
-                                   RetryableConflict, StorageError)
+from phantomdb.core.errors import (
+    DatabaseClosed,
+    DiskFull,
+    FeedLost,
+    InvalidArgument,
+    LimitExceeded,
+    RetryableConflict,
+    StorageError,
+)
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 
 SMALL: dict[str, Any] = {

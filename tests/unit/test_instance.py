@@ -14,8 +14,9 @@ import weakref
 from multiprocessing.reduction import ForkingPickler
 from pathlib import Path
 
-import phantomdb
 import pytest
+
+import phantomdb
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument
 from phantomdb.core.tables.rows import RowTransaction
 

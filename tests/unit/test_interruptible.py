@@ -11,8 +11,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import phantomdb
 import pytest
+
+import phantomdb
 from phantomdb.core.query import interruptible
 
 ENDLESS = ("SELECT count(*) FROM generate_series(1, 100000) a (n), generate_series(1, 100000) b (n), "

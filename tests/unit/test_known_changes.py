@@ -5,20 +5,20 @@ import socket
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from contextlib import closing
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 import phantomdb
+from phantomdb.core.errors import WritesStopped
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.query.errors import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
+from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S
 from phantomdb.protocol import frames
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.values import packed
-from phantomdb.core.errors import WritesStopped
-from phantomdb.core.query.errors import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
-from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node import changes

@@ -18,8 +18,16 @@ from phantomdb.core._ext.storage.files import CREATE, BridgedFileSystem, FileSys
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core._ext.storage.log_probe import LogProbe
 from phantomdb.core._ext.storage.log_reader import LogFeed, LogSegment
-from phantomdb.core.errors import (CorruptionError, DatabaseClosed, DiskFull, FeedLost, FileMissing, InvalidArgument,
-                                   NewerFormat, WritesStopped)
+from phantomdb.core.errors import (
+    CorruptionError,
+    DatabaseClosed,
+    DiskFull,
+    FeedLost,
+    FileMissing,
+    InvalidArgument,
+    NewerFormat,
+    WritesStopped,
+)
 from phantomdb.core.filesystems import FaultyFileSystem, FileLike, MemoryFileSystem
 
 SEGMENT = 4096

@@ -11,11 +11,16 @@ import pytest
 from disks import PARTITIONS, build, damages, files_of, key, opened, read, rewrite, settle, size_of, state_of
 
 import phantomdb
-from phantomdb.core.errors import (CorruptionError, DatabaseLocked, FileAlreadyExists, FileMissing, PhantomError,
-                                   StorageError)
+from phantomdb.core.errors import (
+    CorruptionError,
+    DatabaseLocked,
+    FileAlreadyExists,
+    FileMissing,
+    PhantomError,
+    StorageError,
+)
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.maintenance import repair, verify
-
 
 # ------------------------------------------------------------------ checkpoint
 

@@ -28,7 +28,8 @@ from phantomdb.core.errors import (
 )
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.options import Options
-from phantomdb.core.storage import file_names, limits, manifest as module
+from phantomdb.core.storage import file_names, limits
+from phantomdb.core.storage import manifest as module
 from phantomdb.core.storage.manifest import Manifest, database_exists, decode_edit, encode_edit, orphans
 from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFileMeta
 

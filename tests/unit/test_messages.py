@@ -11,14 +11,14 @@ import msgpack
 import pytest
 
 import phantomdb
-from phantomdb.protocol import frames
-from phantomdb.protocol.values import codec, packed, unpacked
-from phantomdb.protocol._ext.messagepack import Codec, Extension
-from phantomdb.protocol._ext.quick_answers import QuickAnswers
-from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.vector.arrow_results import ReceivedRows
+from phantomdb.protocol import frames
+from phantomdb.protocol._ext.messagepack import Codec, Extension
+from phantomdb.protocol._ext.quick_answers import QuickAnswers
+from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol.values import codec, packed, unpacked
 
 EDGES = [sign * (1 << bits) + offset for bits in (0, 5, 7, 8, 15, 16, 31, 32, 63, 64) for sign in (1, -1)
          for offset in (-1, 0, 1)]

@@ -20,8 +20,13 @@ from bson.codec_options import CodecOptions
 from pymongo import DeleteOne, InsertOne, ReturnDocument, UpdateOne
 from pymongo.collation import Collation
 from pymongo.errors import (
-    BulkWriteError, ClientBulkWriteException, ConfigurationError, DuplicateKeyError, OperationFailure,
-    ServerSelectionTimeoutError, WriteError,
+    BulkWriteError,
+    ClientBulkWriteException,
+    ConfigurationError,
+    DuplicateKeyError,
+    OperationFailure,
+    ServerSelectionTimeoutError,
+    WriteError,
 )
 from pymongo.write_concern import WriteConcern
 from waiting import until
@@ -38,7 +43,6 @@ from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.node.sending import UNREAD_BYTES
 from phantomdb.server.node.wire_node import WireNode
 from phantomdb.server.run import tls_context
-
 
 SERVERS: dict[str, NodeServer] = {}                          # by their addresses
 

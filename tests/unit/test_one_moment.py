@@ -4,8 +4,9 @@ from __future__ import annotations
 import datetime
 import time
 
-import phantomdb
 import pytest
+
+import phantomdb
 
 
 def test_documents_expire_by_the_clock_of_the_transaction() -> None:

@@ -24,7 +24,14 @@ from phantomdb.core.storage.picker import (
     write_delay,
 )
 from phantomdb.core.storage.tree import (
-    Edit, Level, Levels, TableMeta, Tree, ValueFileMeta, space_amplification, total_bytes,
+    Edit,
+    Level,
+    Levels,
+    TableMeta,
+    Tree,
+    ValueFileMeta,
+    space_amplification,
+    total_bytes,
 )
 
 MB = 1 << 20

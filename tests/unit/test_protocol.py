@@ -8,8 +8,8 @@ import pytest
 from protocol_vectors import FILE, HANDSHAKE, Varies, answer_to, greeted, line, read, written
 
 from phantomdb.protocol import frames
-from phantomdb.protocol.values import packed, unpacked
 from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol.values import packed, unpacked
 
 VECTORS = json.loads(FILE.read_text("utf-8"))
 

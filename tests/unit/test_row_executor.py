@@ -15,7 +15,8 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
-from phantomdb.core.query.fast import prepared, queries as fast_queries, statements
+from phantomdb.core.query.fast import prepared, statements
+from phantomdb.core.query.fast import queries as fast_queries
 from phantomdb.core.query.planning import figures
 from phantomdb.core.query.rows import executor
 from phantomdb.core.values import BOOL, BYTES

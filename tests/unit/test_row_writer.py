@@ -24,8 +24,28 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.errors import QueryError, UniqueViolation
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.values import (
-    BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NUMERIC, REAL, SMALLINT, TEXT, TIME, TIMESTAMP,
-    TIMESTAMPTZ, UUID_TYPE, Interval, Kind, Type, char, decimal, varchar,
+    BIGINT,
+    BOOL,
+    BYTES,
+    DATE,
+    DOUBLE,
+    INT,
+    INTERVAL,
+    JSON,
+    NUMERIC,
+    REAL,
+    SMALLINT,
+    TEXT,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UUID_TYPE,
+    Interval,
+    Kind,
+    Type,
+    char,
+    decimal,
+    varchar,
 )
 
 

@@ -11,10 +11,10 @@ from pathlib import Path
 import httpx
 import pytest
 from server_tools import Client, served
+from waiting import until
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection, connect
 from websockets.typing import Subprotocol
-from waiting import until
 
 from phantomdb.core.roles import Role
 from phantomdb.server import keys

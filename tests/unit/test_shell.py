@@ -26,10 +26,10 @@ from phantomdb import cli
 from phantomdb.cli import shell_state
 from phantomdb.cli.drawing import BOXED, Rows, table
 from phantomdb.cli.failures import described, placed
+from phantomdb.cli.plain_terminal import PlainTerminal, is_complete
 from phantomdb.cli.shell import Shell, converse, read_all
 from phantomdb.cli.shell_state import Leave
 from phantomdb.cli.statements import StatementScanner
-from phantomdb.cli.plain_terminal import PlainTerminal, is_complete
 from phantomdb.cli.terminal import SqlCompleter, Terminal
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.errors import SyntaxFailure

@@ -11,7 +11,11 @@ from sql_tools import sql_database
 
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.query.errors import (
-    DependentObjects, InvalidTextRepresentation, InvalidTransactionState, QueryError, TransactionAborted,
+    DependentObjects,
+    InvalidTextRepresentation,
+    InvalidTransactionState,
+    QueryError,
+    TransactionAborted,
     UniqueViolation,
 )
 from phantomdb.frontends.sql.frontend import SqlSession

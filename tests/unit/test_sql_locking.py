@@ -5,10 +5,10 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-import phantomdb
 import pytest
 from sql_tools import sql_database
 
+import phantomdb
 from phantomdb import dbapi
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.query import errors as e

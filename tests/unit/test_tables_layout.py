@@ -23,7 +23,19 @@ from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.layout_cache import LayoutCache
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.values import (
-    BIGINT, BYTES, DATE, DOUBLE, INT, JSON, NUMERIC, TEXT, TIMESTAMPTZ, UUID_TYPE, Type, array, decimal,
+    BIGINT,
+    BYTES,
+    DATE,
+    DOUBLE,
+    INT,
+    JSON,
+    NUMERIC,
+    TEXT,
+    TIMESTAMPTZ,
+    UUID_TYPE,
+    Type,
+    array,
+    decimal,
 )
 
 VALUES: dict[Type, st.SearchStrategy[Any]] = {

@@ -12,10 +12,9 @@ from waiting import until
 
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, UPKEEP, after
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, UPKEEP, after
 from phantomdb.core.query import errors as e
 from phantomdb.core.roles import Role
-from phantomdb.core.catalog.keys import ROWS_PREFIX
 
 
 @pytest.fixture

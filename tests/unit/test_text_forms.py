@@ -10,7 +10,6 @@ import pytest
 from sql_tools import sql_database
 
 import phantomdb
-from phantomdb.protocol.types import type_of_wire, type_to_wire
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import Column
 from phantomdb.core.query.errors import InvalidTextRepresentation, UndefinedFunction
@@ -18,6 +17,7 @@ from phantomdb.core.query.values.addresses import address_key, address_of_key
 from phantomdb.core.query.values.forms import clock_key, clock_of_key
 from phantomdb.core.values import BIT, TIMETZ, Kind, Type
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.protocol.types import type_of_wire, type_to_wire
 
 WEST = datetime.timezone(datetime.timedelta(hours=-5))
 TIMES = ["00:00:00+15:59", "02:30:00+04:30", "02:30:00+04", "02:30:00+00", "02:30:00-12", "16:15:03.123456+00",

@@ -14,8 +14,16 @@ from phantomdb.core._ext.storage.files import CREATE, WRITE, BridgedFileSystem, 
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core._ext.storage.value_file import ValueFile, unpack_pointer
 from phantomdb.core._ext.storage.value_probe import ValueLogProbe
-from phantomdb.core.errors import (CorruptionError, DatabaseClosed, DiskFull, FileMissing, InvalidArgument, NewerFormat,
-                                   StorageError, WritesStopped)
+from phantomdb.core.errors import (
+    CorruptionError,
+    DatabaseClosed,
+    DiskFull,
+    FileMissing,
+    InvalidArgument,
+    NewerFormat,
+    StorageError,
+    WritesStopped,
+)
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 
 MIB = 1 << 20

@@ -14,7 +14,6 @@ from typing import Any
 
 import plans
 import pyarrow as pa
-import phantomdb
 import pytest
 from plans import (
     DUAL,
@@ -31,11 +30,12 @@ from plans import (
     values,
 )
 
+import phantomdb
 from phantomdb.core._ext.values.document import encode
 from phantomdb.core.errors import DatabaseClosed
 from phantomdb.core.query import context
-from phantomdb.core.query.vector import connections
 from phantomdb.core.query import plan as p
+from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import (
     DivisionByZero,
     OutOfQueryMemory,
@@ -44,10 +44,10 @@ from phantomdb.core.query.errors import (
     StatementTimeout,
     UndefinedTable,
 )
-from phantomdb.core.query.cancellation import Cancellation
+from phantomdb.core.query.vector import connections
+from phantomdb.core.query.vector.connections import Stream, _slot_class
 from phantomdb.core.query.vector.executor import VectorExecutor
 from phantomdb.core.query.vector.results import VectorResult
-from phantomdb.core.query.vector.connections import Stream, _slot_class
 from phantomdb.core.values import (
     ANY,
     BIGINT,

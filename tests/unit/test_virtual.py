@@ -4,9 +4,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from sql_tools import sql_database
-
 from definition_tools import Sql
+from sql_tools import sql_database
 
 import phantomdb
 from phantomdb.core.catalog import system
@@ -16,8 +15,29 @@ from phantomdb.core.query import context
 from phantomdb.core.query.errors import QueryError, UndefinedColumn, UndefinedTable
 from phantomdb.core.query.functions.registry import resolve
 from phantomdb.core.values import (
-    ANY, BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NUMERIC, REAL, SMALLINT, TEXT, TIME, TIMESTAMP,
-    TIMESTAMPTZ, UUID_TYPE, Interval, Kind, array, char, decimal, varchar,
+    ANY,
+    BIGINT,
+    BOOL,
+    BYTES,
+    DATE,
+    DOUBLE,
+    INT,
+    INTERVAL,
+    JSON,
+    NUMERIC,
+    REAL,
+    SMALLINT,
+    TEXT,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UUID_TYPE,
+    Interval,
+    Kind,
+    array,
+    char,
+    decimal,
+    varchar,
 )
 
 DEFINITIONS = """

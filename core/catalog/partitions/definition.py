@@ -8,21 +8,47 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.definition import views_over
 from phantomdb.core.catalog.dependencies import columns_of, drop_relations, parts
 from phantomdb.core.catalog.objects import (
-    OLD, ROW_ID, Action, Bound, Check, Column, ForeignKey, Index, IndexColumn, IndexState, Partition, Partitioning,
-    StoredExpression, Table, Trigger, View,
+    OLD,
+    ROW_ID,
+    Action,
+    Bound,
+    Check,
+    Column,
+    ForeignKey,
+    Index,
+    IndexColumn,
+    IndexState,
+    Partition,
+    Partitioning,
+    StoredExpression,
+    Table,
+    Trigger,
+    View,
 )
 from phantomdb.core.catalog.partitions import bounds, shown, tree
 from phantomdb.core.catalog.work import (
-    BuildIndex, Change, DropRange, TransferRows, RebindView, RefuseRows, RewriteRows, RowWork, ValidateCheck,
-    ValidateForeignKey, ValidateNotNull,
+    BuildIndex,
+    Change,
+    DropRange,
+    RebindView,
+    RefuseRows,
+    RewriteRows,
+    RowWork,
+    TransferRows,
+    ValidateCheck,
+    ValidateForeignKey,
+    ValidateNotNull,
 )
 from phantomdb.core.query import plan
 from phantomdb.core.query.builder import Builder
 from phantomdb.core.query.errors import (
-    DatatypeMismatch, FeatureNotSupported, InvalidDefinition, InvalidObjectDefinition, WrongObjectType,
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidDefinition,
+    InvalidObjectDefinition,
+    WrongObjectType,
 )
 from phantomdb.core.query.planning.rewrite import transform
-
 
 # -------------------------------------------------------------------- keeping all in step
 

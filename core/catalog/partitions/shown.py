@@ -12,7 +12,16 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import (
-    OLD, OPERATION, ROW_ID, Check, ForeignKey, Index, StoredExpression, Table, Trigger, View,
+    OLD,
+    OPERATION,
+    ROW_ID,
+    Check,
+    ForeignKey,
+    Index,
+    StoredExpression,
+    Table,
+    Trigger,
+    View,
 )
 from phantomdb.core.catalog.partitions.tree import ancestors, root_of
 from phantomdb.core.query import plan

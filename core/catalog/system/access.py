@@ -8,7 +8,15 @@ from phantomdb.core.access.grants import PRIVILEGES
 from phantomdb.core.access.rights import column_ids, grants_of, memberships
 from phantomdb.core.access.roles import ADMINS
 from phantomdb.core.catalog.objects import (
-    Function, Grant, Policy, RoleDefinition, Securable, Sequence, StoredExpression, Table, View,
+    Function,
+    Grant,
+    Policy,
+    RoleDefinition,
+    Securable,
+    Sequence,
+    StoredExpression,
+    Table,
+    View,
 )
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.information_schema import named, yes

@@ -6,7 +6,18 @@ from collections.abc import Iterator, Sequence
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import (
-    Action, Bound, Check, Column, ForeignKey, Index, IndexColumn, Partitioning, StoredExpression, Table, Trigger, View,
+    Action,
+    Bound,
+    Check,
+    Column,
+    ForeignKey,
+    Index,
+    IndexColumn,
+    Partitioning,
+    StoredExpression,
+    Table,
+    Trigger,
+    View,
 )
 from phantomdb.core.catalog.partitions.tree import partition_of
 from phantomdb.core.catalog.system import lookup

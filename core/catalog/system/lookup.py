@@ -5,12 +5,24 @@ from collections.abc import Iterator
 
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import (
-    CatalogObject, Database, Function, RoleDefinition, Schema, Sequence, Table, View,
+    CatalogObject,
+    Database,
+    Function,
+    RoleDefinition,
+    Schema,
+    Sequence,
+    Table,
+    View,
 )
 from phantomdb.core.catalog.system import objects, oids
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of, oid
 from phantomdb.core.catalog.system.types import (
-    TYPES, UserType, format_type, oid_of_name, type_modifier, type_oid,
+    TYPES,
+    UserType,
+    format_type,
+    oid_of_name,
+    type_modifier,
+    type_oid,
 )
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedSchema, UndefinedTable

@@ -13,8 +13,21 @@ from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.objects import (
-    CatalogObject, Check, Column, Database, Domain, ForeignKey, Index, IndexColumn, Partition, RoleDefinition, Schema,
-    Sequence, Table, Trigger, View,
+    CatalogObject,
+    Check,
+    Column,
+    Database,
+    Domain,
+    ForeignKey,
+    Index,
+    IndexColumn,
+    Partition,
+    RoleDefinition,
+    Schema,
+    Sequence,
+    Table,
+    Trigger,
+    View,
 )
 from phantomdb.core.catalog.partitions import shown, tree
 from phantomdb.core.catalog.system.oids import OWNER, PRIMARY_INDEX, HashedOids, hashed_oid, id_of, oid

@@ -7,7 +7,18 @@ from functools import lru_cache, partial
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.names import index_columns
 from phantomdb.core.catalog.objects import (
-    TEMPORARY_SCHEMA, Action, Bound, Check, Column, Domain, ForeignKey, Index, IndexColumn, IndexState, Sequence, Table,
+    TEMPORARY_SCHEMA,
+    Action,
+    Bound,
+    Check,
+    Column,
+    Domain,
+    ForeignKey,
+    Index,
+    IndexColumn,
+    IndexState,
+    Sequence,
+    Table,
     View,
 )
 from phantomdb.core.catalog.partitions import tree

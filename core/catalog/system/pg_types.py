@@ -11,7 +11,14 @@ from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import owned
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import (
-    TYPES, TypeRow, UserType, array_row, conversion_function, type_modifier, type_row, user_type_row,
+    TYPES,
+    TypeRow,
+    UserType,
+    array_row,
+    conversion_function,
+    type_modifier,
+    type_row,
+    user_type_row,
 )
 from phantomdb.core.values import Enumeration
 

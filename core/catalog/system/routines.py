@@ -11,7 +11,13 @@ from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.expressions import expression_text, string_text
 from phantomdb.core.catalog.system.oids import HashedOids
 from phantomdb.core.catalog.system.types import (
-    ANY_OID, RECORD_OID, TRIGGER_OID, TYPES, VOID_OID, conversion_function, type_oid,
+    ANY_OID,
+    RECORD_OID,
+    TRIGGER_OID,
+    TYPES,
+    VOID_OID,
+    conversion_function,
+    type_oid,
 )
 from phantomdb.core.query.functions.quoting import quote_ident
 from phantomdb.core.query.functions.registry import Overload, all_overloads

@@ -21,9 +21,9 @@ from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import LockNotAvailable
-from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.result import Result, result_of
+from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables.rows import RowTransaction, cover_validated
 from phantomdb.core.values import BIGINT
 

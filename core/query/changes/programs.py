@@ -16,7 +16,11 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.row_expressions import (
-    ColumnValue, Constant, EvaluationContext, RowExpression, computed_rows,
+    ColumnValue,
+    Constant,
+    EvaluationContext,
+    RowExpression,
+    computed_rows,
 )
 from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported

@@ -16,7 +16,13 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.query.copies.columns import (
-    IDENTITY, ColumnKey, ColumnReader, CopiedColumn, Unfit, identities, is_current,
+    IDENTITY,
+    ColumnKey,
+    ColumnReader,
+    CopiedColumn,
+    Unfit,
+    identities,
+    is_current,
 )
 from phantomdb.core.query.copies.files import CopyFolder, Description, size_of
 

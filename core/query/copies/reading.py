@@ -14,7 +14,12 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.rows.own_keys import own_keys
 from phantomdb.core.query.copies import keeper
 from phantomdb.core.query.copies.columns import (
-    ColumnKey, ColumnReader, Columns, Unfit, identities, key_of,
+    ColumnKey,
+    ColumnReader,
+    Columns,
+    Unfit,
+    identities,
+    key_of,
 )
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable
 from phantomdb.core.query.vector.table_reading import expired_keys

@@ -53,7 +53,7 @@ def _prepared(statement: plan.Statement, prepared: PreparedQueries, catalog: Cat
 def _of_tables(statement: plan.Query | plan.Change, prepared: PreparedQueries, catalog: Catalog, tag: str
                ) -> FastStatement | None:
     if not isinstance(statement, plan.Query):
-        from phantomdb.core.query.fast import changes    # imported here since they load the modules for tables
+        from phantomdb.core.query.fast import changes  # imported here since they load the modules for tables
         return changes.prepare(statement, prepared, catalog)
     from phantomdb.core.query.fast.parts import NotFast
     from phantomdb.core.query.fast.reads import ReadPreparer

@@ -19,8 +19,8 @@ from phantomdb.core.query.functions.forms import once
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import DuckForm, Like, resolve
 from phantomdb.core.query.values.casts import writer
-from phantomdb.core.query.values.ordering import sort_key
 from phantomdb.core.query.values.lengths import joined
+from phantomdb.core.query.values.ordering import sort_key
 from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type, array
 
 TEXTS = array(TEXT)

@@ -29,7 +29,6 @@ from phantomdb.core.query.functions.registry import FunctionKind, Like, Overload
 from phantomdb.core.values import BIGINT, BOOL, INT, NAME, TEXT, Type, array
 from phantomdb.core.values import OID as _OID
 
-
 # -------------------------------------------------------------------- definitions as text
 
 def _table(number: int) -> Table | None:

@@ -13,8 +13,15 @@ from typing import Any
 
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
-    InvalidJsonSubscript, JsonArrayNotFound, JsonMemberNotFound, JsonPathFailure, NonNumericJsonItem, QueryError,
-    StatementCancelled, StatementTooComplex, UndefinedObject,
+    InvalidJsonSubscript,
+    JsonArrayNotFound,
+    JsonMemberNotFound,
+    JsonPathFailure,
+    NonNumericJsonItem,
+    QueryError,
+    StatementCancelled,
+    StatementTooComplex,
+    UndefinedObject,
 )
 from phantomdb.core.query.functions.json_documents import inner, kind_of, outer
 from phantomdb.core.query.functions.json_path_parser import Node, parse

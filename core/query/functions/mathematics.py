@@ -8,19 +8,19 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core.query.values.numbers import EXACT, INT_LIMITS, NAN, int_in_range, numeric_in_range
+from phantomdb.core.query.context import current
 from phantomdb.core.query.errors import (
     DivisionByZero,
     InvalidWidthBucketArgument,
     NullValueNotAllowed,
     NumericValueOutOfRange,
 )
-from phantomdb.core.query.context import current
 from phantomdb.core.query.functions import numbers_special as special
 from phantomdb.core.query.functions.forms import FINITE, fast
 from phantomdb.core.query.functions.numbers import INTEGERS, int_quotient, scalar
 from phantomdb.core.query.functions.numeric_scales import scale_of
 from phantomdb.core.query.functions.registry import DuckForm, Like, Volatility
+from phantomdb.core.query.values.numbers import EXACT, INT_LIMITS, NAN, int_in_range, numeric_in_range
 from phantomdb.core.query.values.ordering import sort_key
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, Type
 

@@ -12,7 +12,10 @@ from collections.abc import Callable
 from functools import cache
 
 from phantomdb.core.query.errors import (
-    ExternalRoutineFailure, FeatureNotSupported, InvalidParameterValue, ProgramLimitExceeded,
+    ExternalRoutineFailure,
+    FeatureNotSupported,
+    InvalidParameterValue,
+    ProgramLimitExceeded,
 )
 from phantomdb.core.query.functions.numbers import scalar
 from phantomdb.core.query.functions.registry import Volatility

@@ -9,9 +9,9 @@ from decimal import Decimal
 from typing import Any
 
 from phantomdb.core.access.rights import denied
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.ownership import current_rights
-from phantomdb.core.catalog.objects import Table
 from phantomdb.core.pattern import pattern
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import InvalidParameterValue

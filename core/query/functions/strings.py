@@ -25,7 +25,6 @@ from phantomdb.core.query.values.lengths import joined, limited
 from phantomdb.core.query.vector import casts as cast_duckdb
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Type
 
-
 # -------------------------------------------------------------------- joining
 
 def _joined(types: Sequence[Type], *values: Any) -> str:

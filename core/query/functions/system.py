@@ -180,7 +180,7 @@ def _set_sequence(name: str, value: int, is_called: bool = True) -> int:
 
 
 def _random_uuid() -> Any:
-    from uuid import uuid4                                   # the module is slow to import
+    from uuid import uuid4  # the module is slow to import
     return uuid4()
 
 

@@ -12,7 +12,16 @@ from phantomdb.core.query.functions.registry import Volatility
 from phantomdb.core.query.values import forms
 from phantomdb.core.query.values.time_zones import zone_named
 from phantomdb.core.values import (
-    BIGINT, DATE, DOUBLE, INT, INTERVAL, NUMERIC, TEXT, TIMESTAMPTZ, TIMETZ, Interval,
+    BIGINT,
+    DATE,
+    DOUBLE,
+    INT,
+    INTERVAL,
+    NUMERIC,
+    TEXT,
+    TIMESTAMPTZ,
+    TIMETZ,
+    Interval,
 )
 
 STABLE = Volatility.STABLE

@@ -24,7 +24,14 @@ from phantomdb.core.query import plan
 from phantomdb.core.query.errors import FeatureNotSupported, QueryError
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.planning.links import (
-    Read, Stored, Term, TermFinder, bare, is_hashed, is_indexed, linked_values,
+    Read,
+    Stored,
+    Term,
+    TermFinder,
+    bare,
+    is_hashed,
+    is_indexed,
+    linked_values,
 )
 from phantomdb.core.query.planning.optimizer import conjunction, conjuncts, push_conditions
 from phantomdb.core.query.planning.rewrite import columns_of, substitute, walk

@@ -12,7 +12,14 @@ from itertools import groupby
 from typing import Any
 
 from phantomdb.core._ext.rows.row_collectors import (
-    ADD, CALL, COUNT, COUNT_ROWS, GATHER, GREATEST, LEAST, AggregateRows,
+    ADD,
+    CALL,
+    COUNT,
+    COUNT_ROWS,
+    GATHER,
+    GREATEST,
+    LEAST,
+    AggregateRows,
 )
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.query import plan

@@ -17,21 +17,47 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import (
-    Arithmetic, BetweenTest, CaseValue, Coalesce, ColumnValue, Comparison, Connective, Constant, DistinctTest,
-    EvaluationContext, FloatComparison, FunctionValue, Membership, Negation, NullTest, ParameterResult, ParameterValue,
-    RowExpression, RowFunction, SetMembership,
+    Arithmetic,
+    BetweenTest,
+    CaseValue,
+    Coalesce,
+    ColumnValue,
+    Comparison,
+    Connective,
+    Constant,
+    DistinctTest,
+    EvaluationContext,
+    FloatComparison,
+    FunctionValue,
+    Membership,
+    Negation,
+    NullTest,
+    ParameterResult,
+    ParameterValue,
+    RowExpression,
+    RowFunction,
+    SetMembership,
 )
 from phantomdb.core.query.context import running
 from phantomdb.core.query.errors import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.functions.registry import Volatility
 from phantomdb.core.query.plan import (
-    Call, Case, Cast, Column, Expression, Field, Literal, Parameter, Subquery, SubqueryKind,
+    Call,
+    Case,
+    Cast,
+    Column,
+    Expression,
+    Field,
+    Literal,
+    Parameter,
+    Subquery,
+    SubqueryKind,
 )
 from phantomdb.core.query.planning.rewrite import chain
 from phantomdb.core.query.values import coercion
 from phantomdb.core.query.values.ordering import is_plain, sort_key
-from phantomdb.core.values import TIMESTAMP, OBJECT_NAMES, Kind, Type, Value
+from phantomdb.core.values import OBJECT_NAMES, TIMESTAMP, Kind, Type, Value
 
 MAX_NESTING = 200                    # levels of an expression; a level takes three Python frames while it is compiled
 MAX_CHAIN = 10_000                   # operators in a chain; each uses some of the C stack while it runs
@@ -178,7 +204,7 @@ class _Compiler:
         return _folded(compiled) if all(map(_is_constant, arguments)) else compiled
 
     def cast(self, cast: Cast, depth: int) -> RowExpression:
-        from phantomdb.core.query.values.casts import caster, keeps_values      # it loads the code of every type
+        from phantomdb.core.query.values.casts import caster, keeps_values  # it loads the code of every type
         argument = self.compile(cast.argument, depth)
         function = caster(cast.argument.type, cast.type, cast.is_explicit)
         if keeps_values(function):

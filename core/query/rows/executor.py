@@ -28,10 +28,18 @@ from phantomdb.core.query.errors import InvalidLimit, InvalidOffset, StatementTo
 from phantomdb.core.query.planning.facts import RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts
 from phantomdb.core.query.planning.optimizer import conjuncts, filtered, push_into
 from phantomdb.core.query.planning.rewrite import reading_names, walk
-from phantomdb.core.query.rows.common import CommonTables
 from phantomdb.core.query.rows.ahead import ahead, first_rows
+from phantomdb.core.query.rows.common import CommonTables
 from phantomdb.core.query.rows.parts import (
-    ROW_COST, SKIP_COST, SORT_COST, Assembly, Detail, NodeSummary, NotForRows, PhysicalNode, Preference,
+    ROW_COST,
+    SKIP_COST,
+    SORT_COST,
+    Assembly,
+    Detail,
+    NodeSummary,
+    NotForRows,
+    PhysicalNode,
+    Preference,
 )
 from phantomdb.core.query.values.ordering import compared_by
 

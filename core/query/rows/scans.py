@@ -31,7 +31,14 @@ from phantomdb.core.query.planning.optimizer import branches, conjuncts
 from phantomdb.core.query.rows.ahead import MOST_ROWS
 from phantomdb.core.query.rows.lookups import lookup
 from phantomdb.core.query.rows.parts import (
-    ROW_COST, SORT_COST, Assembly, Detail, PhysicalNode, Preference, Preparer, RowOrder,
+    ROW_COST,
+    SORT_COST,
+    Assembly,
+    Detail,
+    PhysicalNode,
+    Preference,
+    Preparer,
+    RowOrder,
 )
 from phantomdb.core.query.values.ordering import any_key, compared_by
 from phantomdb.core.tables.index_layout import IndexLayout

@@ -17,8 +17,13 @@ from uuid import UUID
 
 from phantomdb.core.catalog.system.types import type_oid
 from phantomdb.core.query.errors import (
-    ArraySubscriptError, CharacterNotInRepertoire, DatatypeMismatch, DatetimeOutOfRange, FeatureNotSupported,
-    InvalidBinaryRepresentation, UntranslatableCharacter,
+    ArraySubscriptError,
+    CharacterNotInRepertoire,
+    DatatypeMismatch,
+    DatetimeOutOfRange,
+    FeatureNotSupported,
+    InvalidBinaryRepresentation,
+    UntranslatableCharacter,
 )
 from phantomdb.core.query.values import casts, forms, moments, numbers
 from phantomdb.core.query.values.infinite import Infinite, infinite

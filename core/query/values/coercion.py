@@ -14,7 +14,19 @@ from collections.abc import Iterable, Sequence
 from enum import IntEnum
 
 from phantomdb.core.values import (
-    DOUBLE, MAX_DECIMAL_PRECISION, NULL, NUMERIC, OBJECT_NAMES, OID, REAL, TEXT, Kind, Type, array, decimal, record,
+    DOUBLE,
+    MAX_DECIMAL_PRECISION,
+    NULL,
+    NUMERIC,
+    OBJECT_NAMES,
+    OID,
+    REAL,
+    TEXT,
+    Kind,
+    Type,
+    array,
+    decimal,
+    record,
 )
 
 __all__ = ["NUMERIC", "TEXT", "Context", "can_cast", "category", "common_type", "compared_type", "distance",

@@ -6,7 +6,17 @@ from typing import Any
 
 from phantomdb.core.query.errors import CannotCoerce
 from phantomdb.core.values import (
-    DATE, JSON, NUMERIC, TIMESTAMP, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, JsonNull, Kind, Type, is_uuid,
+    DATE,
+    JSON,
+    NUMERIC,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    TYPES_BY_CLASS,
+    UUID_TYPE,
+    JsonNull,
+    Kind,
+    Type,
+    is_uuid,
 )
 
 

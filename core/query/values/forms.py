@@ -14,7 +14,11 @@ from typing import Any
 
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
-    BitStringLengthMismatch, CannotCoerce, DatetimeOutOfRange, InvalidTextRepresentation, NumericValueOutOfRange,
+    BitStringLengthMismatch,
+    CannotCoerce,
+    DatetimeOutOfRange,
+    InvalidTextRepresentation,
+    NumericValueOutOfRange,
     StringTooLong,
 )
 from phantomdb.core.query.values import moments

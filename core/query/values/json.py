@@ -12,7 +12,10 @@ from decimal import Decimal
 
 from phantomdb.core._ext.values.document import encode, to_json_text
 from phantomdb.core.query.errors import (
-    InvalidTextRepresentation, NumericValueOutOfRange, StatementTooComplex, UntranslatableCharacter,
+    InvalidTextRepresentation,
+    NumericValueOutOfRange,
+    StatementTooComplex,
+    UntranslatableCharacter,
 )
 from phantomdb.core.query.values import moments
 from phantomdb.core.query.values.numbers import EXACT, read_digits, write_float

@@ -15,7 +15,11 @@ from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.pattern import pattern
 from phantomdb.core.query import context
 from phantomdb.core.query.errors import (
-    DatetimeOutOfRange, InvalidDatetime, InvalidParameterValue, InvalidZoneDisplacement, QueryError,
+    DatetimeOutOfRange,
+    InvalidDatetime,
+    InvalidParameterValue,
+    InvalidZoneDisplacement,
+    QueryError,
 )
 from phantomdb.core.query.values.time_zones import abbreviations, zone_named
 from phantomdb.core.values import Kind, Type

@@ -59,7 +59,7 @@ def zone_named(name: str) -> tzinfo:
         if offset >= _DAY:
             raise InvalidParameterValue(f'time zone "{name}" is a day or more away from UTC')
         return timezone(offset if sign == "-" else -offset, *[shown] if shown else [])
-    import zoneinfo                                          # sessions in UTC never load it
+    import zoneinfo  # sessions in UTC never load it
     try:
         return zoneinfo.ZoneInfo(name)
     except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):

@@ -26,12 +26,12 @@ from phantomdb.core.query import context, interruptible
 from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.errors import InvalidTextRepresentation, NumericTooWide, NumericValueOutOfRange
 from phantomdb.core.query.plan import Query
+from phantomdb.core.query.vector.connections import DuckConnection, TableProvider
 from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunctions
 from phantomdb.core.query.vector.lower import Lowered, lower
 from phantomdb.core.query.vector.lower_expressions import Environment
 from phantomdb.core.query.vector.narrowing import narrowed
 from phantomdb.core.query.vector.results import StorageFailed, VectorResult, is_fatal
-from phantomdb.core.query.vector.connections import DuckConnection, TableProvider
 from phantomdb.core.query.vector.watch import Calls, Watch, Watchdog
 from phantomdb.core.values import Value
 

@@ -26,13 +26,9 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.bounded import Bounded
+from phantomdb.core.errors import PhantomError
 from phantomdb.core.query import context
-from phantomdb.core.query.vector import casts as cast_duckdb, zones as vector_zones
-from phantomdb.core.query.values import casts
 from phantomdb.core.query import errors as query_errors
-from phantomdb.core.query.vector.arrow_values import arrow_type, decoder, encoder, exact_decimal, have_infinite
-from phantomdb.core.query.vector.casts import DECIMAL_DIGITS_MAX, FREE_SCALE, PRODUCT_SCALE, duckdb_type
-from phantomdb.core.query.values.numbers import round_half_away
 from phantomdb.core.query.errors import (
     CardinalityViolation,
     DatetimeOutOfRange,
@@ -46,11 +42,16 @@ from phantomdb.core.query.errors import (
     QueryError,
     StatementCancelled,
 )
-from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.functions import forms, numbers
 from phantomdb.core.query.functions.numeric_scales import ROUNDING
-from phantomdb.core.query.values.order_bytes import order_bytes
 from phantomdb.core.query.functions.registry import FunctionKind, Resolved, Volatility
+from phantomdb.core.query.values import casts
+from phantomdb.core.query.values.numbers import round_half_away
+from phantomdb.core.query.values.order_bytes import order_bytes
+from phantomdb.core.query.vector import casts as cast_duckdb
+from phantomdb.core.query.vector import zones as vector_zones
+from phantomdb.core.query.vector.arrow_values import arrow_type, decoder, encoder, exact_decimal, have_infinite
+from phantomdb.core.query.vector.casts import DECIMAL_DIGITS_MAX, FREE_SCALE, PRODUCT_SCALE, duckdb_type
 from phantomdb.core.query.vector.documents import on_bytes
 from phantomdb.core.values import BYTES, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, array, decimal
 

@@ -28,6 +28,7 @@ from phantomdb.core.query.errors import (
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.functions.registry import FunctionKind, Overload, Resolved, Volatility
 from phantomdb.core.query.plan import (
+    TRUE,
     Aggregate,
     AggregateCall,
     Column,
@@ -49,7 +50,6 @@ from phantomdb.core.query.plan import (
     SetKind,
     SetOperation,
     Sort,
-    TRUE,
     TableFunction,
     Values,
     VirtualTable,

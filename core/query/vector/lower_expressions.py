@@ -14,14 +14,9 @@ from typing import Any, Protocol, cast
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.query.errors import FeatureNotSupported, QueryError, StatementTooComplex
-from phantomdb.core.query.rows.evaluate import MAX_CHAIN, compile_expression
-from phantomdb.core.query.planning.facts import FIELD, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.functions import registry
 from phantomdb.core.query.functions.forms import once
 from phantomdb.core.query.functions.registry import Resolved, Volatility
-from phantomdb.core.query.vector.lower_scales import native_product, require_exact
-from phantomdb.core.query.vector.lower_literals import literal, parameter_type_name, parameter_value
-from phantomdb.core.query.values.order_bytes import order_bytes
 from phantomdb.core.query.plan import (
     AggregateCall,
     BoundKind,
@@ -40,8 +35,13 @@ from phantomdb.core.query.plan import (
     SubqueryKind,
     WindowCall,
 )
+from phantomdb.core.query.planning.facts import FIELD, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.rewrite import along, chain, walk
+from phantomdb.core.query.rows.evaluate import MAX_CHAIN, compile_expression
+from phantomdb.core.query.values.order_bytes import order_bytes
 from phantomdb.core.query.vector.functions import asks_context
+from phantomdb.core.query.vector.lower_literals import literal, parameter_type_name, parameter_value
+from phantomdb.core.query.vector.lower_scales import native_product, require_exact
 from phantomdb.core.values import ANY, DOUBLE, JSON, NUMERIC, TEXT, Kind, Type, Value
 
 MAX_NESTING = 200                    # levels of an expression

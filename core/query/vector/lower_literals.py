@@ -11,10 +11,10 @@ import datetime
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core.query.vector.arrow_values import write_document, write_object_id
-from phantomdb.core.query.values.moments import is_infinite
-from phantomdb.core.query.vector.casts import DECIMAL_DIGITS_MAX, duckdb_type
 from phantomdb.core.query.errors import NumericTooWide
+from phantomdb.core.query.values.moments import is_infinite
+from phantomdb.core.query.vector.arrow_values import write_document, write_object_id
+from phantomdb.core.query.vector.casts import DECIMAL_DIGITS_MAX, duckdb_type
 from phantomdb.core.values import Interval, Kind, Type
 
 

@@ -12,7 +12,16 @@ from typing import Any
 
 from phantomdb.core.query.errors import NumericTooWide
 from phantomdb.core.query.plan import (
-    AggregateCall, Call, Cast, Column, Expression, Item, Literal, Node, Parameter, WindowCall,
+    AggregateCall,
+    Call,
+    Cast,
+    Column,
+    Expression,
+    Item,
+    Literal,
+    Node,
+    Parameter,
+    WindowCall,
 )
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.vector.casts import DECIMAL_DIGITS_MAX, FREE_SCALE, PRODUCT_SCALE

@@ -19,8 +19,8 @@ from phantomdb.core.query.errors import NumericTooWide
 from phantomdb.core.query.values.field_values import field_reader
 from phantomdb.core.query.vector.casts import FREE_SCALE
 from phantomdb.core.query.vector.connections import Stream
-from phantomdb.core.tables.indexes import scan_index
 from phantomdb.core.tables.index_layout import ByteRange
+from phantomdb.core.tables.indexes import scan_index
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BYTES, Kind, Type

@@ -20,8 +20,8 @@ from phantomdb.core.query.cancellation import Cancellation
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core.query.vector.functions import StatementFunctions
     from phantomdb.core.query.vector.connections import DuckConnection
+    from phantomdb.core.query.vector.functions import StatementFunctions
 
 INTERRUPT_INTERVAL_S = 0.05
 

@@ -4,13 +4,26 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from phantomdb.core._ext.spread.batches import (
-    SortedWrites, encode, encode_range, reads_of, select, spans, state_of, unsettled_keys_of, writes_of,
+    SortedWrites,
+    encode,
+    encode_range,
+    reads_of,
+    select,
+    spans,
+    state_of,
+    unsettled_keys_of,
+    writes_of,
 )
 from phantomdb.core._ext.spread.placement import Rule, divide
 from phantomdb.core._ext.storage.transaction import TransactionCore
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.storage.spread.messages import (
-    BY_RANGES, HAS_CLAIMS, IS_BLIND, LOCKS_READS, VALIDATES_WRITES, Part,
+    BY_RANGES,
+    HAS_CLAIMS,
+    IS_BLIND,
+    LOCKS_READS,
+    VALIDATES_WRITES,
+    Part,
 )
 from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, Router, Work
 from phantomdb.core.storage.spread.rules import AREA_BYTES, IN_ROOT, PLACED, TABLES, Rules, gate_key, id_of

@@ -20,7 +20,10 @@ from phantomdb.core._ext.spread.placement import divide
 from phantomdb.core._ext.spread.placer import Placer
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.spread.messages import (
-    Read, decode_many, encode_many, encode_request,
+    Read,
+    decode_many,
+    encode_many,
+    encode_request,
 )
 from phantomdb.core.storage.spread.pages import Pages, groups_of, page_request
 from phantomdb.core.storage.spread.router import ALL_TREES, NOT_HERE, ROOT, SLOTS_PER_TREE, Router, again

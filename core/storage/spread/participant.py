@@ -24,8 +24,18 @@ from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableCon
 from phantomdb.core.storage.spread import rules, splits
 from phantomdb.core.storage.spread.changes import Changes
 from phantomdb.core.storage.spread.messages import (
-    BY_RANGES, HAS_CLAIMS, IS_BLIND, LOCKS_READS, VALIDATES_WRITES, Part, Read, decode_many, decode_part,
-    decode_request, encode_page, join,
+    BY_RANGES,
+    HAS_CLAIMS,
+    IS_BLIND,
+    LOCKS_READS,
+    VALIDATES_WRITES,
+    Part,
+    Read,
+    decode_many,
+    decode_part,
+    decode_request,
+    encode_page,
+    join,
 )
 from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, SLOTS_PER_TREE, MustWait, TreesMoved, WouldBlock
 

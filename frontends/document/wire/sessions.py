@@ -15,8 +15,12 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.frontends.document.wire.failures import (
-    ConflictingOperationInProgress, IncompleteTransactionHistory, NoSuchTransaction, TransactionCommitted,
-    TransactionTooOld, failure,
+    ConflictingOperationInProgress,
+    IncompleteTransactionHistory,
+    NoSuchTransaction,
+    TransactionCommitted,
+    TransactionTooOld,
+    failure,
 )
 
 if TYPE_CHECKING:

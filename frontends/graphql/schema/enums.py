@@ -12,8 +12,17 @@ import re
 from typing import Any
 
 from graphql import (
-    ASTValidationRule, EnumValueNode, GraphQLEnumType, GraphQLList, GraphQLNonNull, GraphQLWrappingType,
-    OperationDefinitionNode, StringValueNode, ValidationContext, VariablesInAllowedPositionRule, get_named_type,
+    ASTValidationRule,
+    EnumValueNode,
+    GraphQLEnumType,
+    GraphQLList,
+    GraphQLNonNull,
+    GraphQLWrappingType,
+    OperationDefinitionNode,
+    StringValueNode,
+    ValidationContext,
+    VariablesInAllowedPositionRule,
+    get_named_type,
     type_from_ast,
 )
 

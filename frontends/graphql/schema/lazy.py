@@ -14,7 +14,12 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from graphql import (
-    GraphQLAbstractType, GraphQLDirective, GraphQLField, GraphQLInterfaceType, GraphQLNamedType, GraphQLObjectType,
+    GraphQLAbstractType,
+    GraphQLDirective,
+    GraphQLField,
+    GraphQLInterfaceType,
+    GraphQLNamedType,
+    GraphQLObjectType,
     GraphQLSchema,
 )
 from graphql.type.schema import InterfaceImplementations, TypeSet

@@ -30,19 +30,46 @@ from uuid import UUID
 
 import msgspec
 from graphql import (
-    FloatValueNode, GraphQLBoolean, GraphQLError, GraphQLFloat, GraphQLInt, GraphQLList, GraphQLScalarType,
-    GraphQLString, IntValueNode, StringValueNode, ValueNode, value_from_ast_untyped,
+    FloatValueNode,
+    GraphQLBoolean,
+    GraphQLError,
+    GraphQLFloat,
+    GraphQLInt,
+    GraphQLList,
+    GraphQLScalarType,
+    GraphQLString,
+    IntValueNode,
+    StringValueNode,
+    ValueNode,
+    value_from_ast_untyped,
 )
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import ConvertedShape, ListShape, JsonShape, ValueShape
+from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.query.values import casts
 from phantomdb.core.query.values.json import write_json
 from phantomdb.core.values import (
-    BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, JSON_NULL, NUMERIC, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ,
-    UUID_TYPE, Interval, Kind, Type, array,
+    BIGINT,
+    BOOL,
+    BYTES,
+    DATE,
+    DOUBLE,
+    INT,
+    INTERVAL,
+    JSON,
+    JSON_NULL,
+    NUMERIC,
+    TEXT,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UUID_TYPE,
+    Interval,
+    Kind,
+    Type,
+    array,
 )
 from phantomdb.frontends.graphql.library import scalar_type
 

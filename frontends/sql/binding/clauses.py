@@ -4,7 +4,6 @@ from __future__ import annotations
 from phantomdb.core._ext.dataclass import dataclass
 
 
-
 @dataclass(frozen=True, slots=True)
 class Clause:
     name: str

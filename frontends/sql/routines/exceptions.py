@@ -6,7 +6,12 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from phantomdb.core.query.errors import (
-    AssertFailure, FeatureNotSupported, NoActiveHandler, NullValueNotAllowed, QueryError, RaisedException,
+    AssertFailure,
+    FeatureNotSupported,
+    NoActiveHandler,
+    NullValueNotAllowed,
+    QueryError,
+    RaisedException,
     SyntaxFailure,
 )
 from phantomdb.core.query.notices import Notice

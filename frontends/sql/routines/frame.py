@@ -11,8 +11,14 @@ from typing import Any, NamedTuple
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.objects import VALUE_ID, Domain
 from phantomdb.core.query.errors import (
-    CheckViolation, DatatypeMismatch, NotInThatState, NotNullViolation, NullValueNotAllowed, ProgramLimitExceeded,
-    QueryError, UndefinedColumn,
+    CheckViolation,
+    DatatypeMismatch,
+    NotInThatState,
+    NotNullViolation,
+    NullValueNotAllowed,
+    ProgramLimitExceeded,
+    QueryError,
+    UndefinedColumn,
 )
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression

@@ -23,7 +23,17 @@ from phantomdb.core.roles import Role, role_named
 from phantomdb.core.stopping import thread
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.answers import (
-    MESSAGE_BYTES_MAX, VERSION, Answer, Documents, Done, Failure, Page, Rows, State, Subscribed, Wire,
+    MESSAGE_BYTES_MAX,
+    VERSION,
+    Answer,
+    Documents,
+    Done,
+    Failure,
+    Page,
+    Rows,
+    State,
+    Subscribed,
+    Wire,
 )
 from phantomdb.protocol.errors import described
 from phantomdb.protocol.types import type_to_wire

@@ -38,7 +38,7 @@ class ServerState:
         member = None if home is None else home.member
         self.across_nodes: AcrossNodes | None = None
         if member is not None and has_quick_path:
-            from phantomdb.server.node import across_nodes   # it loads the cluster's modules
+            from phantomdb.server.node import across_nodes  # it loads the cluster's modules
             self.across_nodes = across_nodes.AcrossNodes(member)
         self.brief_waits = BriefWaits(self.soon)
         self._epoll = select.epoll()
