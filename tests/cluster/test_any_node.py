@@ -11,6 +11,7 @@ from typing import Any
 
 import pymongo
 import pytest
+from raw_calls import Raw
 from servers import Nearby, are_equal, eventually, spread, status
 
 import phantomdb
@@ -19,7 +20,6 @@ from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.query.errors import LockNotAvailable, StatementCancelled
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.errors import ConnectionLost, TransactionLost
-from phantomdb.protocol.link import Link
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.transport import Transport
@@ -226,25 +226,6 @@ def test_transactions_at_followers_end_with_the_leaders_term(cluster: list[Nearb
 
 
 # -------------------------------------------------------------------- once only
-
-class Raw:
-    """A connection whose calls have the numbers that a test gives them."""
-
-    def __init__(self, node: Nearby, **greeting: Any) -> None:
-        self.link = Link(host_of(node.address), None)
-        self.is_welcome = self.call(0, "hello", {"version": 2, **greeting}) is not None
-
-    def call(self, number: int, *call: Any) -> list[Any] | None:
-        """None: not_leader."""
-        self.link.send([number, *call])
-        answer: list[Any] = self.link.answer(number)
-        if answer[1] == "error" and answer[2]["code"] != "not_leader":
-            raise PhantomError(answer[2])
-        return None if answer[1] == "error" else answer
-
-    def __del__(self) -> None:
-        self.link.close()
-
 
 ADD = "sql", "UPDATE account SET balance = balance + 1 WHERE id = -1", []
 

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 from msgspec.structs import replace
+from raw_calls import Raw
 from servers import eventually, status
 from spread_nodes import ACCOUNTS, Cluster
 from typer.testing import CliRunner
@@ -115,6 +116,20 @@ def test_rows_scans_transactions_feeds_and_the_past_outlive_two_splits(
     with phantomdb.open(tmp_path / "b") as copy:
         assert dict(copy.sql("SELECT id, note FROM account").fetchall()) == notes
         copy.verify()
+
+
+@pytest.mark.long
+def test_a_call_that_is_sent_again_after_a_split_takes_effect_once(three: Cluster) -> None:
+    three.spread_accounts()
+    calls = [(os.urandom(16), ("sql", f"UPDATE account SET money = money + 1 WHERE id = {number}", []))
+             for number in range(1, ACCOUNTS + 1)]
+    for session, call in calls:
+        assert Raw(three.nodes[1], session=session, unreachable=[], resumes=False).call(1, *call)
+    split(three, 8, 4)
+    for session, call in calls:
+        assert Raw(three.nodes[2], session=session, unreachable=[], resumes=True).call(1, *call)
+    with three.connect(1) as db:
+        assert db.sql("SELECT DISTINCT money FROM account").fetchall() == [(101,)]
 
 
 @pytest.mark.long
