@@ -145,5 +145,7 @@ def test_a_log_that_nobody_reads(monkeypatch: pytest.MonkeyPatch) -> None:
     while b"dropped" not in text:
         text += os.read(reading, 1 << 16)
     assert text.startswith(b'{"time":') and b'"event":"0...' in text
+    handler._write = lambda _line: None                      # or the rest would go to the files of later tests
     os.close(reading)
+    handler._end()
     os.close(writing)
