@@ -20,7 +20,6 @@ from urllib.parse import quote, urlencode, urlunsplit
 from sqlalchemy import event, exc, types, util
 from sqlalchemy.dialects.postgresql import ARRAY, INTERVAL, JSON, JSONB
 from sqlalchemy.dialects.postgresql.base import PGDDLCompiler, PGDialect, PGExecutionContext, PGTypeCompiler
-from sqlalchemy.sql.compiler import InsertmanyvaluesSentinelOpts
 
 from phantomdb.core.instance import MEMORY
 from phantomdb.core.values import JSON_NULL, Interval, Kind, Type
@@ -211,8 +210,6 @@ class BaseDialect(ReflectingDialect):
     default_paramstyle = "qmark"
     supports_statement_cache = True
     supports_native_decimal = True
-    # The rows of VALUES get their serial numbers in order, so they need no SELECT that sorts them.
-    insertmanyvalues_implicit_sentinel = InsertmanyvaluesSentinelOpts.ANY_AUTOINCREMENT
     supports_constraint_comments = False
     execution_ctx_cls = PhantomExecutionContext
     ddl_compiler = _DefinitionCompiler
