@@ -84,6 +84,18 @@ def test_nothing_takes_a_thread(db: phantomdb.Database, client: Wire, way: str, 
 
 
 @each_way
+def test_begin_may_have_to_read_the_disk(db: phantomdb.Database, client: Wire, way: str) -> None:
+    """The loop may not, and leaves that BEGIN to a thread."""
+    for number in range(1, 6):
+        db.sql(f"CREATE TABLE other_{number} (id integer)")
+        db.compact()
+        assert [ask(client, way, *one) for one in [("BEGIN",), (ADD, 1, 2), (READ, 2), ("COMMIT",)] * 3][-4:] == [
+            [], [], [3 * number], []]
+        db.compact()
+        assert [ask(client, way, one) for one in ("BEGIN", "COMMIT")] == [[], []]
+
+
+@each_way
 def test_errors_and_locks(db: phantomdb.Database, client: Wire, way: str) -> None:
     assert ask(client, way, ADD, 5000, 1) == ["23514"]
     assert [ask(client, way, *one) for one in [("BEGIN",), (ADD, 1, 1), (ADD, 5000, 1), (READ, 1), ("COMMIT",)]] == [

@@ -115,9 +115,9 @@ cdef class SessionFields:
         return self.new_rows(transaction)
 
     def _start(self, transaction):
-        self._transaction, self._owns_transaction = transaction, True
+        cdef RowsFields rows = self.new_rows(transaction)    # first: if it fails, the session is as it was
+        self._transaction, self._owns_transaction, self.all_rows = transaction, True, rows
         transaction._holder.pid, self.backend.transaction_started_s = self.backend.number, _time()
-        self.all_rows = self.new_rows(transaction)
         self._stored_version, self.is_failed = self.all_rows.catalog.stored_version, False
         del self._savepoints[:]
 
