@@ -1,9 +1,9 @@
 """TPC-H beside DuckDB, with memory and disk: `python asv_bench/tpch.py [--scale 10]`. It needs tpchgen-cli.
 
 tpchgen-cli writes the tables as Parquet. Each engine then has a process of its own, which loads them into a new
-database and runs each query three times. The answers of all three runs must be DuckDB's: the first ones read rows or
-wait for copies. Memory is the peak resident size of the whole process. Disk is sampled twice a second, and includes
-temporary files that have no name. It needs Linux, and about 1.6 GB of disk for each unit of the scale.
+database and runs each query five times, or three with --answers-only. All answers must be DuckDB's: the first three
+may read rows or wait for copies. Memory is the peak resident size of the whole process. Disk is sampled twice a second,
+and includes temporary files that have no name. It needs Linux, and about 1.6 GB of disk for each unit of the scale.
 """
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from typing import Any
 from tpch_queries import QUERIES, TABLES, query
 
 MB = 1_000_000
-RUNS = 3
+RUNS, RUNS_FOR_ANSWERS = 5, 3
 Rows = list[tuple[Any, ...]]
 
 
@@ -129,7 +129,8 @@ def answer(engine: DuckDB | PhantomDB, sql: str) -> Rows:
         return [(object(),)]
 
 
-def measure(kind: type[DuckDB | PhantomDB], data: Path, folder: Path, scale: float, options: dict[str, int]) -> Outcome:
+def measure(kind: type[DuckDB | PhantomDB], data: Path, folder: Path, scale: float, options: dict[str, int],
+            runs: int) -> Outcome:
     print(f"{kind.__name__:<18}{'seconds':>9}{'processor s':>13}{'memory, MB':>12}{'disk, MB':>10}", flush=True)
     folder.mkdir()
     engine, outcome = kind(folder, options), Outcome()
@@ -139,7 +140,7 @@ def measure(kind: type[DuckDB | PhantomDB], data: Path, folder: Path, scale: flo
             engine.load(table, data / f"{table}.parquet")
     for number in QUERIES:
         with step(f"query {number}", folder, outcome):
-            for _ in range(1 if kind is DuckDBOnFiles else RUNS):
+            for _ in range(runs):
                 began = time.perf_counter()
                 outcome.answers.setdefault(number, []).append(answer(engine, query(number, scale)))
                 outcome.best_s[number] = min(outcome.best_s.get(number, math.inf), time.perf_counter() - began)
@@ -182,9 +183,10 @@ def main() -> int:
         if arguments.data is None:
             tool = shutil.which("tpchgen-cli", path=os.path.dirname(sys.executable)) or "tpchgen-cli"
             subprocess.run([tool, "parquet", "-s", str(arguments.scale), "--output-dir", data], check=True)
-        ours = in_process(PhantomDB, data, folder / "ours", arguments.scale, options)
-        peer = DuckDBOnFiles if arguments.answers_only else DuckDB
-        theirs = in_process(peer, data, folder / "theirs", arguments.scale, {})
+        ours = in_process(PhantomDB, data, folder / "ours", arguments.scale, options,
+                          RUNS_FOR_ANSWERS if arguments.answers_only else RUNS)
+        peer, runs = (DuckDBOnFiles, 1) if arguments.answers_only else (DuckDB, RUNS)
+        theirs = in_process(peer, data, folder / "theirs", arguments.scale, {}, runs)
     if not arguments.answers_only:
         worst = max(QUERIES, key=lambda number: ours.best_s[number] / theirs.best_s[number])
         print(f"against DuckDB: sum {sum(ours.best_s.values()) / sum(theirs.best_s.values()):.2f} x, query {worst} "
