@@ -47,7 +47,8 @@ def _build(commit: str, folder: Path) -> None:
     folder.mkdir()
     _run("git", "archive", "--output", folder / "source.tar", commit, cwd=ROOT)
     _run("tar", "-xf", "source.tar", cwd=folder)
-    _run(sys.executable, "setup.py", "-q", "build_ext", "--inplace", cwd=folder)
+    # Without metadata of its own it would load the frontends that the present version's entry points name.
+    _run(sys.executable, "setup.py", "-q", "egg_info", "build_ext", "--inplace", cwd=folder)
     (folder / "BUILT").touch()
 
 
