@@ -19,7 +19,7 @@ from typing import Any
 import duckdb
 
 import phantomdb
-from phantomdb.core import machine
+from phantomdb.core.support import machine
 
 GROUP = "SELECT grp, count(*), sum(price) FROM item GROUP BY grp"
 TABLE = "CREATE TABLE item (id bigint PRIMARY KEY, grp integer, price double precision, name text)"

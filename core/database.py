@@ -13,29 +13,29 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.upkeep import NO_UPKEEP
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError
-from phantomdb.core.hints import DATABASE, KEY_VALUE, hide, lead, missing
 from phantomdb.core.instance import KV_PREFIX, Use, use
 from phantomdb.core.options import Options
-from phantomdb.core.resource import Resource
 from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role, claims_text, role_named
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.core.storage.transactions import Isolation, run
+from phantomdb.core.support.hints import DATABASE, KEY_VALUE, hide, lead, missing
+from phantomdb.core.support.resource import Resource
 from phantomdb.core.transactions import Transaction
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
-    from phantomdb.core.document_types import Collection
-    from phantomdb.core.frontend_types import GraphqlResponse
+    from phantomdb.core.frontends.documents import Collection
+    from phantomdb.core.frontends.interfaces import GraphqlResponse
     from phantomdb.core.notifications.hub import Listener
     from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.live import LiveQuery
+    from phantomdb.core.query.live.hub import ChangeStream
+    from phantomdb.core.query.live.queries import LiveQuery
     from phantomdb.core.query.result import Result
-    from phantomdb.core.query.session import Session
-    from phantomdb.core.query.session_methods import ProgramSession
+    from phantomdb.core.query.sessions.methods import ProgramSession
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.feed import Batch
     from phantomdb.core.storage.store import LocalStore
-    from phantomdb.core.tables.live import ChangeStream
 
 T = TypeVar("T")
 
@@ -134,10 +134,10 @@ class Database(Resource):
         """A new session on the logical database `name`, with the rights of `role` (docs/access.md). Policies read
         `claims`, a mapping or its JSON, as the setting request.jwt.claims. `user` is what current_user returns; by
         default that is the role, if it is one of CREATE ROLE."""
-        from phantomdb.core.query import session_methods
+        from phantomdb.core.query.sessions import methods
         role = role_named(role)
         user = user if user is not None else role if isinstance(role, str) else OWNER
-        session = session_methods.ProgramSession(self, name, user, role)
+        session = methods.ProgramSession(self, name, user, role)
         if claims is not None:
             session.settings[CLAIMS] = claims_text(claims)
             session.backend.is_user = True
@@ -217,7 +217,7 @@ class Database(Resource):
             from phantomdb.core.files.importing import Importer, Quiet, load_path
             return load_path(lambda job: Importer(self.frontend("sql"), job, Quiet).run(), table, os.fspath(data),
                              columns, schema, create, form)
-        from phantomdb.core.files.load import load, new_table
+        from phantomdb.core.files.loading.load import load, new_table
         if create:
             data, definition = new_table(table, data, columns, schema)
             self.sql(definition)
@@ -291,7 +291,7 @@ class Database(Resource):
         """Like watch(), for tables: yields the commits that changed rows of `tables` ("item" or "schema.item"; None:
         all), with each row before and after the change. `since` is the timestamp of the last batch that the caller has
         seen (None: start now). Raises UndefinedTable, and FeedLost if `since` or the reader is too far behind."""
-        from phantomdb.core.tables.live import ChangeStream
+        from phantomdb.core.query.live.hub import ChangeStream
         table_ids = None if tables is None else self.queries.table_ids(tables)
         return ChangeStream(self.queries.live, table_ids, since, timeout_s)
 

@@ -16,21 +16,21 @@ import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core import machine
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, StorageError, note_exit
 from phantomdb.core.options import Options
 from phantomdb.core.roles import Role
-from phantomdb.core.shortcuts import Shortcuts
-from phantomdb.core.standard_files import hold_standard_files
 from phantomdb.core.storage.file_names import CURRENT
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
+from phantomdb.core.support import machine
+from phantomdb.core.support.shortcuts import Shortcuts
+from phantomdb.core.support.standard_files import hold_standard_files
 
 if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 KV_PREFIX = 0x6B                     # b"k": the raw keyspace; other prefixes belong to catalog and tables
 _NOT_WRITABLE = {errno.EACCES, errno.EPERM, errno.EROFS}
@@ -83,7 +83,7 @@ class Instance:
             return self._queries
 
     def session(self, name: str = "main", user: str = "phantomdb", role: Role = Role.ADMIN) -> Session:
-        from phantomdb.core.query.session import Session
+        from phantomdb.core.query.sessions.session import Session
         return Session(self, name, user, role)
 
     def transaction(self, *, isolation: Isolation = "serializable") -> KeyTransaction:

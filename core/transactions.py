@@ -10,15 +10,15 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.hints import hide
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
+from phantomdb.core.support.hints import hide
 
 if TYPE_CHECKING:
-    from phantomdb.core.document_types import Collection
-    from phantomdb.core.frontend_types import GraphqlResponse
+    from phantomdb.core.frontends.documents import Collection
+    from phantomdb.core.frontends.interfaces import GraphqlResponse
     from phantomdb.core.instance import Instance, Use
     from phantomdb.core.query.result import Result
-    from phantomdb.core.query.session import Savepoint, Session
+    from phantomdb.core.query.sessions.session import Savepoint, Session
     from phantomdb.core.storage.store import LocalStore
 
 

@@ -1,18 +1,18 @@
-"""Writes docs/functions.md from the registry of core/query/functions: `python docs/make_functions.py`."""
+"""Writes docs/functions.md from the registry of core/functions: `python docs/make_functions.py`."""
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 from pathlib import Path
 
-from phantomdb.core.query.functions import registry
-from phantomdb.core.query.functions.registry import FunctionKind, Overload, Pattern
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.registry import FunctionKind, Overload, Pattern
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.record_sets import POPULATING, TYPING
 
 HEAD = """# Functions and operators
 
-Made by `python docs/make_functions.py` from the registry in `core/query/functions`;
+Made by `python docs/make_functions.py` from the registry in `core/functions`;
 `tests/unit/test_functions_page.py` fails when it is out of date. Names, arguments and results are PostgreSQL 15's.
 Arguments in brackets may be left out. Each function is defined in Python, where the row executor calls it. **DuckDB**
 says how the vector executor gets the same value: *own*, by a form of DuckDB's that a test compares with the definition,

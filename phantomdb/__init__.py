@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from phantomdb.client.mongo import AsyncMongoClient, MongoClient
     from phantomdb.core.database import Database
     from phantomdb.core.errors import PhantomError, RetryableConflict
-    from phantomdb.core.option_types import OptionArguments
     from phantomdb.core.options import Options
+    from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.transactions import Transaction
     from phantomdb.core.version import __version__ as __version__
 

@@ -9,7 +9,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import *
-from phantomdb.core.query.errors import *
+from phantomdb.core.errors.statements import *
 from phantomdb.protocol.errors import AnswerLost as AnswerLost
 from phantomdb.protocol.errors import CallTooLarge as CallTooLarge
 from phantomdb.protocol.errors import ConnectionLost as ConnectionLost

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from phantomdb.core import document_types
-from phantomdb.core.option_types import OptionArguments
+from phantomdb.core.frontends import documents
 from phantomdb.core.options import Options
+from phantomdb.core.options.arguments import OptionArguments
 from phantomdb.frontends.document import collection, cursor, watching
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -21,13 +21,13 @@ PROGRAM = """
 from typing import Any, assert_type
 
 import phantomdb
-from phantomdb.core import document_types
+from phantomdb.core import documents
 from phantomdb.errors import ConnectionLost, DiskFull, DuplicateKey, EmbeddedOnly, UniqueViolation
 from phantomdb.errors import UniqueViolaton  # attr-defined
 from phantomdb.frontends.document.collection import Collection
 
 
-def implements(ours: Collection) -> document_types.Collection:
+def implements(ours: Collection) -> documents.Collection:
     return ours
 
 
@@ -94,4 +94,4 @@ def parameters(cls: type) -> dict[str, list[str]]:
 
 @pytest.mark.parametrize("cls", [collection.Collection, cursor.Cursor, cursor.CommandCursor, watching.ChangeStream])
 def test_the_types_of_documents_have_each_method_and_parameter(cls: type) -> None:
-    assert parameters(cls) and parameters(getattr(document_types, cls.__name__)) == parameters(cls)
+    assert parameters(cls) and parameters(getattr(documents, cls.__name__)) == parameters(cls)

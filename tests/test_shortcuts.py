@@ -15,7 +15,7 @@ from relays import Served
 
 import phantomdb
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.shortcuts import SWITCH, Reason
+from phantomdb.core.support.shortcuts import SWITCH, Reason
 from phantomdb.server import application
 
 BY_KEY = "SELECT name FROM ware WHERE id = ?"

@@ -14,9 +14,7 @@ import pytest
 # By package. What opens a database, and what else a statement without tables takes; frontends.sql looks after itself.
 OPENING = {
     "": "core",
-    "core": """
-        _ext catalog database declarations errors hints instance machine options resource roles shortcuts
-        standard_files stopping storage transactions""",
+    "core": "_ext catalog database errors instance options roles storage support transactions",
     "core._ext": "dataclass storage",
     "core._ext.storage": """
         block bridge cache census claims compaction compression constants control engine files folders frames gaps guard
@@ -27,26 +25,31 @@ OPENING = {
     "core.storage": """
         background file_names limits locks manifest picker store store_files stored_options term timestamps transactions
         tree""",
+    "core.support": "declarations hints machine resource shortcuts standard_files stopping",
 }
 STATEMENT = {
     "": "frontends",
-    "core.activity": "backends history",
-    "core": "activity advisory_locks bounded frontends pattern query tables values version",
+    "core": "activity context frontends functions plans query tables values version",
     "core._ext": "rows text values",
-    "core._ext.rows": "plan_runs result_fields row_collectors row_expressions row_operators row_reader session_fields "
-                      "statement_figures statement_runs writes",
+    "core._ext.rows": """
+        plan_runs result_fields row_collectors row_expressions row_operators row_reader session_fields statement_figures
+        statement_runs writes""",
     "core._ext.text": "deep_calls sql_text",
     "core._ext.values": "document field_path key_tuple key_values objects record scalars",
+    "core.activity": "advisory_locks backends history",
     "core.catalog": "catalog codec maps newer objects sequences storage",
-    "core.query": """
-        builder cancellation context engine errors execution fast functions live plan planning query_executor result
-        rows session session_routines session_services session_state values""",
+    "core.errors": "statements",
+    "core.functions": "index registry",
+    "core.plans": "builder evaluate facts plan",
+    "core.query": "engine execution fast functions live planning query_executor result rows sessions",
     "core.query.fast": "attempts control parameters plans prepared queries statements",
-    "core.query.functions": "index registry",
-    "core.query.planning": "facts optimizer rewrite",
-    "core.query.rows": "ahead common evaluate executor parts",
-    "core.query.values": "coercion dynamic_types numbers ordering parameters time_zones",
-    "core.tables": "collections fields layout_cache rows subscription temporary",
+    "core.query.live": "queries",
+    "core.query.planning": "known_fields optimizer rewrite",
+    "core.query.rows": "ahead common executor parts",
+    "core.query.sessions": "routines services session state",
+    "core.support": "bounded cancellation pattern",
+    "core.tables": "collections layout_cache rows subscription temporary",
+    "core.values": "coercion dynamic_types numbers ordering parameters time_zones",
 }
 
 # They take longer to load than a statement to run, or bring such modules along.
@@ -100,7 +103,7 @@ def test_first_statement(folder: Path, tmp_path: Path, is_new: bool) -> None:
 def test_statements_on_few_rows(folder: Path, text: str) -> None:
     loaded = run(folder, f"db.sql({text!r})")
     assert not loaded & HEAVY
-    assert "phantomdb.core.query.vector.lower" not in loaded                # texts for DuckDB
+    assert "phantomdb.core.query.vector.lowering.plans" not in loaded                # texts for DuckDB
 
 
 def test_documents_load_no_other_language(tmp_path: Path) -> None:

@@ -230,5 +230,5 @@ def test_there_is_no_circle_of_imports() -> None:
     """Imports inside functions and for types count, too: a CycleError names the modules."""
     graph = grimp.build_graph("phantomdb", cache_dir=None)
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
-    assert "phantomdb.core.query.engine" in imports["phantomdb.core.query.session_state"]        # for types
+    assert "phantomdb.core.query.engine" in imports["phantomdb.core.query.sessions.state"]        # for types
     TopologicalSorter(imports).prepare()

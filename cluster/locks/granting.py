@@ -13,10 +13,10 @@ from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.messages import LEASE_S, AdvisoryLock, AdvisoryUnlock, AdvisoryUnlockAll, Lock, OfOwner
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.tasks import Future
-from phantomdb.core.advisory_locks import AdvisoryLocks
+from phantomdb.core.activity.advisory_locks import AdvisoryLocks
 from phantomdb.core.errors import NotLeader, TransactionClosed
-from phantomdb.core.stopping import thread
 from phantomdb.core.storage.locks import LockTable
+from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions

@@ -6,7 +6,7 @@ from math import inf
 from msgspec import Struct
 
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core.advisory_locks import Key
+from phantomdb.core.activity.advisory_locks import Key
 
 LEASE_S = 1.0                        # after an answered request, the session's locks last at least so long
 

@@ -13,11 +13,11 @@ from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.messages import LEASE_S, AdvisoryLock, AdvisoryUnlock, AdvisoryUnlockAll, Lock, OfOwner
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
-from phantomdb.core import stopping
-from phantomdb.core.advisory_locks import AdvisoryLocks, Key
+from phantomdb.core.activity.advisory_locks import AdvisoryLocks, Key
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.transactions import LockHolder
+from phantomdb.core.support import stopping
 
 if TYPE_CHECKING:
     from phantomdb.cluster.replica import LocalReplica

@@ -12,12 +12,12 @@ from phantomdb.cluster.transactions import tasks
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.cluster.transactions.service import Transactions
-from phantomdb.core import stopping
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, NotLeader, RetryableConflict
 from phantomdb.core.storage.spread import routing
 from phantomdb.core.storage.spread.participant import Participant
 from phantomdb.core.storage.spread.router import NOT_HERE, TreesMoved, Work, WouldBlock
 from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.support import stopping
 
 T = TypeVar("T")
 GRACE_S = 5.0                        # for a commit to learn its outcome when its statement is cancelled

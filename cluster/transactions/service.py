@@ -19,9 +19,9 @@ from phantomdb.cluster.transactions.agent import Agent
 from phantomdb.cluster.transactions.host import Replica
 from phantomdb.cluster.transactions.requests import Handler, Method, NoAnswer, report
 from phantomdb.cluster.transactions.tasks import Future, Work
-from phantomdb.core import stopping
 from phantomdb.core.errors import NotLeader, PhantomError
 from phantomdb.core.storage.spread.router import WouldBlock
+from phantomdb.core.support import stopping
 
 Q = TypeVar("Q")
 A = TypeVar("A")

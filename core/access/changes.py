@@ -18,17 +18,17 @@ from typing import TYPE_CHECKING, cast
 from phantomdb.core.access.rows import masking, row_test
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
-from phantomdb.core.query.errors import InsufficientPrivilege
+from phantomdb.core.errors.statements import InsufficientPrivilege
+from phantomdb.core.query.live.hub import ChangeStream
 from phantomdb.core.storage.timestamps import moment_of
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.core.tables.changes import RowBatch, RowChange
-from phantomdb.core.tables.live import ChangeStream
 from phantomdb.core.tables.rows import HIDDEN, RowTransaction
 
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.tables.index_layout import Row
 
 

@@ -7,12 +7,12 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from phantomdb.core._ext.rows.statement_runs import GuardedRun
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import CONTEXT, facts
 from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
 from phantomdb.core.query.fast.statements import FastStatement, Parameters
-from phantomdb.core.query.planning.facts import CONTEXT, facts
 from phantomdb.core.query.planning.rewrite import walk
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.fast.attempts import Attempt
     from phantomdb.core.query.query_executor import Profile, Row
     from phantomdb.core.query.result import Result, RowStream
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")

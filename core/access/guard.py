@@ -17,10 +17,10 @@ from phantomdb.core.access.values import Lifter, Row, SessionValues, run_values
 from phantomdb.core.catalog.dependencies import index_columns_of
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, Policy, StoredExpression, Table, View
 from phantomdb.core.catalog.views import shown_rows, view_below
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import InsufficientPrivilege, InvalidObjectDefinition
+from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidObjectDefinition
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import SUBQUERY, facts
 from phantomdb.core.query.planning.barriers import barrier
-from phantomdb.core.query.planning.facts import SUBQUERY, facts
 from phantomdb.core.query.planning.optimizer import conjunction
 from phantomdb.core.query.planning.rewrite import references, renumbered, transform, walk
 from phantomdb.core.values import BOOL
@@ -28,7 +28,7 @@ from phantomdb.core.values import BOOL
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
 
 T = TypeVar("T")
 _common_tables = count(1 << 32)          # numbers above those that a binder assigns

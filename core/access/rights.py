@@ -22,7 +22,7 @@ from phantomdb.core.catalog.objects import (
     Table,
     View,
 )
-from phantomdb.core.query.errors import InsufficientPrivilege
+from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.roles import BUILT_IN, PUBLIC, AnyRole, Role
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import NAMED_COUNT
 from phantomdb.core.catalog.objects import Database, RoleDefinition, Securable, Table
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DependentObjects,
     DuplicateObject,
     FeatureNotSupported,

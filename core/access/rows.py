@@ -15,23 +15,23 @@ from phantomdb.core.access.guard import Guard, Guarded
 from phantomdb.core.access.rights import Rights, rights_of
 from phantomdb.core.catalog.dependencies import index_columns_of
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.changes.policies import RowChecks
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CheckOptionViolation,
     ForeignKeyViolation,
     InsufficientPrivilege,
     IntegrityViolation,
     QueryError,
 )
-from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, facts
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, facts
+from phantomdb.core.query.changes.policies import RowChecks
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN, PendingChecks, RowTransaction
 from phantomdb.core.tables.writer import TableWriter
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_writer import Unfinished
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.rules import TableRules

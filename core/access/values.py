@@ -11,18 +11,19 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
+from phantomdb.core import context
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.query import context, plan
+from phantomdb.core.functions.registry import Volatility, volatility_of
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import is_immutable_cast
+from phantomdb.core.plans.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.changes.programs import over_row
-from phantomdb.core.query.functions.registry import Volatility, volatility_of
 from phantomdb.core.query.planning.barriers import compares_only, is_safe_operand
-from phantomdb.core.query.planning.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.optimizer import conjunction, conjuncts
 from phantomdb.core.query.planning.rewrite import substitute, transform, walk
-from phantomdb.core.query.rows.evaluate import is_immutable_cast
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
 
 T = TypeVar("T")
 Row = tuple[Any, ...]

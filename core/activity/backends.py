@@ -13,8 +13,8 @@ from weakref import WeakValueDictionary, ref
 from phantomdb.core._ext.rows.statement_figures import BackendFields
 from phantomdb.core.activity.history import TEXT_MAX, History, Statement, Watched
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.cancellation import Cancellation
-from phantomdb.core.query.errors import SessionTerminated, StatementCancelled
+from phantomdb.core.errors.statements import SessionTerminated, StatementCancelled
+from phantomdb.core.support.cancellation import Cancellation
 
 if TYPE_CHECKING:
     from phantomdb.core.activity.messages import Nodes

@@ -4,11 +4,11 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from phantomdb.core.activity.advisory_locks import AdvisoryLocks
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core.activity.messages import LockReport, Login, Report, SessionReport, StatementReport
 from phantomdb.core.activity.texts import printable
-from phantomdb.core.advisory_locks import AdvisoryLocks
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.locks import LockTable

@@ -8,19 +8,19 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from phantomdb.core import stopping
 from phantomdb.core.access.rights import memberships
 from phantomdb.core.activity import reports, texts
 from phantomdb.core.activity.messages import Login, Report
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import role_oids
-from phantomdb.core.query.errors import InsufficientPrivilege, InvalidParameterValue
+from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidParameterValue
 from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import BUILT_IN, Role
+from phantomdb.core.support import stopping
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
 
 Row = dict[str, object]
 HIDDEN = "<insufficient privilege>"

@@ -37,8 +37,7 @@ from phantomdb.core.catalog.work import (
     ValidateForeignKey,
     ValidateNotNull,
 )
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     DuplicateColumn,
     FeatureNotSupported,
@@ -48,6 +47,7 @@ from phantomdb.core.query.errors import (
     ProgramLimitExceeded,
     SyntaxFailure,
 )
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind, Type, Value
 
 

@@ -36,7 +36,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DuplicateDatabase,
     DuplicateFunction,
     DuplicateObject,
@@ -393,7 +393,7 @@ def relation_named(catalog: Catalog, database: int, search_path: Iterable[str], 
     schema, _, plain = text.rpartition(".")
     relation = find(plain.strip('"'), *filter(None, [schema.strip('"')]))
     if relation is None:
-        from phantomdb.core.query.functions.quoting import parse_ident
+        from phantomdb.core.functions.text.quoting import parse_ident
         with suppress(InvalidParameterValue):
             *schemas, plain = parse_ident(text)
             relation = find(plain, *schemas[-1:])

@@ -26,8 +26,8 @@ from phantomdb.core import values
 from phantomdb.core._ext.dataclass import MISSING, Field, dataclass, fields, is_dataclass
 from phantomdb.core.catalog import objects
 from phantomdb.core.errors import CorruptionError, InvalidArgument
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import StatementTooComplex
+from phantomdb.core.errors.statements import StatementTooComplex
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Interval, Type, is_uuid
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ def _read_uuid(data: Any) -> object:
 
 
 def _read_infinite(has_clock: Any, has_zone: Any, sign: Any) -> object:
-    from phantomdb.core.query.values.infinite import infinite
+    from phantomdb.core.values.infinite import infinite
     return infinite(has_clock, has_zone, sign)
 
 

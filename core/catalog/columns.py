@@ -18,7 +18,7 @@ from phantomdb.core.catalog.policies import describe_policy, policies_using, wit
 from phantomdb.core.catalog.spreading import require_unused
 from phantomdb.core.catalog.triggers import uses_column as trigger_uses
 from phantomdb.core.catalog.work import Change, DropRange, RewriteRows, RowWork
-from phantomdb.core.query.errors import UndefinedColumn
+from phantomdb.core.errors.statements import UndefinedColumn
 
 DROPPED = 0                          # in Table.record_columns
 

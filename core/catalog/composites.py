@@ -1,6 +1,6 @@
 """Composite types in the columns of tables, and ALTER TYPE of their fields, as functions of the catalog.
 
-A row stores such a value as its text (core/query/values/records.py), so a change of the fields rewrites the rows.
+A row stores such a value as its text (core/values/records.py), so a change of the fields rewrites the rows.
 """
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import describe, parts
 from phantomdb.core.catalog.objects import Column, StoredExpression, Table
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.plans import plan
 from phantomdb.core.values import OBJECT_NAMES, TEXT, Composite, Kind, Type, array, composed
 
 

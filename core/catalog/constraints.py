@@ -36,7 +36,7 @@ from phantomdb.core.catalog.work import (
     ValidateCheck,
     ValidateForeignKey,
 )
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     DependentObjects,
     DuplicateColumn,

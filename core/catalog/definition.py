@@ -38,8 +38,7 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS as FLEXIBLE_FIELDS  # noqa: PLC0414  for frontends
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY as FLEXIBLE_KEY  # noqa: PLC0414
 from phantomdb.core.catalog.work import Change, RebindView, RowWork
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DuplicateColumn,
     DuplicateSchema,
     DuplicateTable,
@@ -53,6 +52,7 @@ from phantomdb.core.query.errors import (
     UndefinedColumn,
     WrongObjectType,
 )
+from phantomdb.core.plans import plan
 from phantomdb.core.values import ANY, BIGINT, JSON, Kind, Type
 
 MAX_TABLE_COLUMNS = 1600             # including dropped ones, whose fields stay in older records; PostgreSQL's limit

@@ -13,8 +13,8 @@ from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Function, 
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.policies import describe_policy, without_policies
 from phantomdb.core.catalog.work import Change, DropRange, RowWork
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import DependentObjects
+from phantomdb.core.errors.statements import DependentObjects
+from phantomdb.core.plans import plan
 
 NAMED_COUNT = 20                     # dependents that a message lists
 

@@ -16,8 +16,8 @@ from phantomdb.core.catalog.columns import drop_column
 from phantomdb.core.catalog.dependencies import columns_of, require_cascade
 from phantomdb.core.catalog.objects import VALUE_ID, Check, Column, Domain, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, RowWork, ValidateCheck
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import DuplicateObject, UndefinedObject
+from phantomdb.core.errors.statements import DuplicateObject, UndefinedObject
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import transform
 
 

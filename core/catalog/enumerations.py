@@ -16,8 +16,8 @@ from phantomdb.core.catalog.dependencies import describe, drop_relations, parts,
 from phantomdb.core.catalog.objects import CatalogObject, Column, Function, StoredExpression, Table
 from phantomdb.core.catalog.policies import without_policies
 from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import DuplicateObject, FeatureNotSupported, InvalidParameterValue
+from phantomdb.core.errors.statements import DuplicateObject, FeatureNotSupported, InvalidParameterValue
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, Composite, Enumeration, Type
 
 

@@ -13,7 +13,7 @@ from phantomdb.core.catalog.objects import Domain, Function, Table, Trigger, Vie
 from phantomdb.core.catalog.policies import PolicyOn, describe_policy, without_policies
 from phantomdb.core.catalog.triggers import drop_trigger
 from phantomdb.core.catalog.work import Change, RowWork
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Composite
 
 _Uses = Callable[[object], bool]

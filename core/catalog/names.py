@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable, Sequence
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import IndexColumn, Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import InvalidDefinition, ProgramLimitExceeded
+from phantomdb.core.errors.statements import InvalidDefinition, ProgramLimitExceeded
+from phantomdb.core.plans import plan
 
 MAX_NAME_BYTES = 63                  # of UTF-8; as in PostgreSQL, whose parser truncates longer names
 

@@ -5,7 +5,7 @@
     RoleDefinition
 
 The catalog stores an expression (default, check, generated column, index, predicate) twice: `text`, as the user wrote
-it, for display, and `bound`, the plan's expression over column ids (core/query/plan.py), for execution. So renaming a
+it, for display, and `bound`, the plan's expression over column ids (core/plans/plan.py), for execution. So renaming a
 column changes no expression, and core needs no parser.
 """
 from __future__ import annotations
@@ -14,7 +14,7 @@ from collections.abc import Callable
 from enum import StrEnum
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
-from phantomdb.core.query.plan import Expression, Query
+from phantomdb.core.plans.plan import Expression, Query
 from phantomdb.core.values import Composite, Enumeration, Type
 
 # Names that exist in every database.

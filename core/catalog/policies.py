@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.objects import Policy, StoredExpression, Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.planning.facts import facts
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import facts
 from phantomdb.core.query.planning.rewrite import references, walk
 
 if TYPE_CHECKING:

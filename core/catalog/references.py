@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, IndexState, Place, Table
-from phantomdb.core.query.errors import UndefinedColumn
+from phantomdb.core.errors.statements import UndefinedColumn
 from phantomdb.core.values import Kind
 
 Path = tuple[str, ...]

@@ -23,7 +23,7 @@ from phantomdb.core.catalog.catalog import FIRST_ID
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, counter_key, restart_key
 from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.query.errors import NumericValueOutOfRange, SequenceLimit, UndefinedTable
+from phantomdb.core.errors.statements import NumericValueOutOfRange, SequenceLimit, UndefinedTable
 from phantomdb.core.storage.transactions import KeyTransaction, run
 
 if TYPE_CHECKING:

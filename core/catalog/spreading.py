@@ -7,7 +7,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.work import Change, MoveRows
-from phantomdb.core.query.errors import DuplicateColumn, FeatureNotSupported, InvalidDefinition, UndefinedColumn
+from phantomdb.core.errors.statements import DuplicateColumn, FeatureNotSupported, InvalidDefinition, UndefinedColumn
 
 
 def set_spread(catalog: Catalog, table: int, columns: Sequence[str]) -> Change:

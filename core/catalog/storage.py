@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Any, Protocol
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.catalog import IMPLIED, Catalog
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.keys import (
@@ -39,8 +38,9 @@ from phantomdb.core.catalog.keys import (
 from phantomdb.core.catalog.newer import newer_part, without_descriptions
 from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Sequence, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, SnapshotTooOld
-from phantomdb.core.query.errors import FeatureNotSupported, QueryError
+from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.storage.limits import FORMAT_VERSION
+from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore

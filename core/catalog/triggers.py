@@ -7,7 +7,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.objects import OLD, Table, Trigger
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query.errors import DuplicateObject, UndefinedObject
+from phantomdb.core.errors.statements import DuplicateObject, UndefinedObject
 
 
 def create_trigger(catalog: Catalog, table: int, trigger: Trigger, may_replace: bool) -> Change:

@@ -4,8 +4,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from phantomdb.core.catalog.objects import View
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import ViewNotUpdatable
+from phantomdb.core.errors.statements import ViewNotUpdatable
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import transform
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import StoredExpression, Table
-from phantomdb.core.query.plan import Expression
+from phantomdb.core.plans.plan import Expression
 
 
 @dataclass(frozen=True, slots=True)

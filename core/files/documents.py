@@ -9,12 +9,12 @@ from typing import IO, TYPE_CHECKING, Any
 from uuid import UUID
 
 from phantomdb.core.files.values import Batch, values_of
-from phantomdb.core.query.values.casts import to_text
-from phantomdb.core.query.values.dynamic_types import type_of
 from phantomdb.core.values import JSON_NULL, Interval, Type
+from phantomdb.core.values.casts import to_text
+from phantomdb.core.values.dynamic_types import type_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 BATCH_ROWS = 1000
 WHOLE = "_doc"                           # the column that has the whole document, in an export as a table

@@ -16,13 +16,13 @@ from importlib import import_module
 from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.errors import StorageError
+from phantomdb.core.errors.statements import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.core.files.column_names import unique_names
 from phantomdb.core.files.files import FileFormat, opened
-from phantomdb.core.query.errors import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.core.query.result import RowStream
-from phantomdb.core.query.values.casts import output_text, to_text, writer
-from phantomdb.core.query.values.json import write_json
 from phantomdb.core.values import BOOL, Kind, Type
+from phantomdb.core.values.casts import output_text, to_text, writer
+from phantomdb.core.values.json import write_json
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -136,7 +136,7 @@ def _put_lines(file: IO[bytes], lines: list[str], encode: Callable[[str], bytes]
 
 
 def _write_binary(result: RowStream, file: IO[bytes], form: FileFormat, report: Report) -> int:
-    from phantomdb.core.files.binary_files import HEADER, TRAILER, row_writer
+    from phantomdb.core.files.formats.binary import HEADER, TRAILER, row_writer
     write, put = row_writer(result.types, form.encoding), getattr(file, "write_rows", file.writelines)
     count, header = 0, HEADER                                # clients expect it together with the first row
     for rows in _batches(result, report):
@@ -230,7 +230,7 @@ def _write_arrow_data(result: RowStream, kind: str, opened_for: Callable[[pa.Sch
 
 
 def _write_excel(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
-    from phantomdb.core.files.workbooks import write_sheet
+    from phantomdb.core.files.formats.workbooks import write_sheet
     return write_sheet(result.names, result.types, _batches(result, report), file)
 
 

@@ -12,7 +12,7 @@ from typing import IO, Any
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.errors import FileMissing, LimitExceeded, StorageError
-from phantomdb.core.query.errors import BadFileFormat, InvalidParameterValue
+from phantomdb.core.errors.statements import BadFileFormat, InvalidParameterValue
 
 BLOCK_BYTES = 4 << 20
 BATCH_ROWS = 65_536

@@ -20,13 +20,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, PhantomError
-from phantomdb.core.files import json_files
-from phantomdb.core.files.column_names import names_of_columns, unique_names
-from phantomdb.core.files.load import load_accepted, load_batches
-from phantomdb.core.files.names import Name, find
-from phantomdb.core.files.source import OPTIONS, Form, SourceFile, opened_source
-from phantomdb.core.files.values import Batch
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     AmbiguousFile,
     BadFileFormat,
     CharacterNotInRepertoire,
@@ -42,8 +36,14 @@ from phantomdb.core.query.errors import (
     UndefinedObject,
     UndefinedTable,
 )
-from phantomdb.core.query.functions.quoting import quote_ident
-from phantomdb.core.stopping import check
+from phantomdb.core.files.column_names import names_of_columns, unique_names
+from phantomdb.core.files.detection.source import OPTIONS, Form, SourceFile, opened_source
+from phantomdb.core.files.formats import json
+from phantomdb.core.files.loading.load import load_accepted, load_batches
+from phantomdb.core.files.names import Name, find
+from phantomdb.core.files.values import Batch
+from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.support.stopping import check
 from phantomdb.core.values import JSON, TEXT, Type
 
 if TYPE_CHECKING:
@@ -212,7 +212,7 @@ class Importer:
         if job.columns or job.types or job.primary_key:
             raise InvalidArgument("--columns, --type and --primary-key go with tables, and this is a collection")
         if source.kind == "jsonl":
-            documents = json_files.documents(source.path, progress.set_bytes)
+            documents = json.documents(source.path, progress.set_bytes)
         else:
             names = unique_names([name or f"column{position}" for position, name in enumerate(source.names, 1)])
             types = source.look(None, [JSON if name == WHOLE else None for name in names])
@@ -224,7 +224,7 @@ class Importer:
 
     def keep_schema(self) -> None:
         """Gives the new table what the SQLite database declares for it."""
-        from phantomdb.core.files.sqlite_schema import Keeper
+        from phantomdb.core.files.sqlite.schema import Keeper
         keeper = Keeper(self.sql, self.source.path, self.source.table, self.job.name, self.job.tables,
                         is_trial=self.job.is_trial)
         keeper.run(self.types, self.key)

@@ -5,7 +5,7 @@ import re
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.functions.text.quoting import quote_ident
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import TextIO
 
+from phantomdb.core.files.detection.recognition import recognized
 from phantomdb.core.files.files import opened, spooled
-from phantomdb.core.files.recognition import recognized
 
 
 @contextmanager

@@ -15,12 +15,7 @@ from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.query.errors import DatatypeMismatch, FeatureNotSupported, QueryError
-from phantomdb.core.query.values.casts import caster
-from phantomdb.core.query.values.coercion import Context, can_cast
-from phantomdb.core.query.values.dynamic_types import type_of
-from phantomdb.core.query.values.json import read_json, write_json
-from phantomdb.core.query.values.parameters import own_value
+from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, QueryError
 from phantomdb.core.query.vector.values import arrow_type, to_python
 from phantomdb.core.values import (
     BIGINT,
@@ -45,6 +40,11 @@ from phantomdb.core.values import (
     array,
     decimal,
 )
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.coercion import Context, can_cast
+from phantomdb.core.values.dynamic_types import type_of
+from phantomdb.core.values.json import read_json, write_json
+from phantomdb.core.values.parameters import own_value
 
 if TYPE_CHECKING:
     import pyarrow as pa

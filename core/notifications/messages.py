@@ -12,7 +12,7 @@ import os
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
-from phantomdb.core.query.errors import InvalidParameterValue
+from phantomdb.core.errors.statements import InvalidParameterValue
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore

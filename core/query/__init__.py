@@ -1,1 +1,1 @@
-"""From a plan of resolved ids to rows: the plan, its builder, functions, statistics, and two executors."""
+"""From a plan to rows: sessions, the optimizer, and two executors."""

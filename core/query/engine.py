@@ -12,26 +12,26 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from weakref import WeakMethod
 
-from phantomdb.core import machine
 from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import DatabaseClosed
-from phantomdb.core.query.errors import UndefinedTable
+from phantomdb.core.errors.statements import UndefinedTable
 from phantomdb.core.storage.file_names import COLUMN_COPIES
+from phantomdb.core.support import machine
 from phantomdb.core.tables.rows import TableStore
 
 if TYPE_CHECKING:
     from phantomdb.core.query.copies.keeper import ColumnCopies
+    from phantomdb.core.query.live.hub import ChangeHub
     from phantomdb.core.query.planning.figures import FiguresCache
-    from phantomdb.core.query.session_routines import CallingSession, DetachedRoutines
+    from phantomdb.core.query.planning.known_fields import FieldsCache
+    from phantomdb.core.query.sessions.routines import CallingSession, DetachedRoutines
     from phantomdb.core.query.vector.executor import VectorExecutor
     from phantomdb.core.query.workspace import Workspace
-    from phantomdb.core.shortcuts import Shortcuts
     from phantomdb.core.storage.store import LocalStore
-    from phantomdb.core.tables.fields import FieldsCache
-    from phantomdb.core.tables.live import ChangeHub
+    from phantomdb.core.support.shortcuts import Shortcuts
+    from phantomdb.core.support.temporary import TemporaryFolder
     from phantomdb.core.tables.upkeep import Upkeep
-    from phantomdb.core.temporary import TemporaryFolder
 
 T = TypeVar("T")
 
@@ -85,12 +85,12 @@ class QueryEngine:
 
     @_Part
     def fields(self) -> FieldsCache:
-        from phantomdb.core.tables.fields import FieldsCache
+        from phantomdb.core.query.planning.known_fields import FieldsCache
         return FieldsCache(self.tables, lambda: self.figures)
 
     @_Part
     def live(self) -> ChangeHub:
-        from phantomdb.core.tables.live import ChangeHub
+        from phantomdb.core.query.live.hub import ChangeHub
         return ChangeHub(self.tables)
 
     @_Part
@@ -101,7 +101,7 @@ class QueryEngine:
 
     def detached_routines(self, caller: object = None) -> DetachedRoutines:
         """Runs users' functions for work that has no session, with the role and settings of the session `caller`."""
-        from phantomdb.core.query.session_routines import DetachedRoutines
+        from phantomdb.core.query.sessions.routines import DetachedRoutines
         return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0), caller)
 
     def _new_session(self, database: str) -> CallingSession:
@@ -142,7 +142,7 @@ class QueryEngine:
         with self._mutex:
             if self._vector is None:
                 from phantomdb.core.query.vector.executor import VectorExecutor
-                from phantomdb.core.temporary import TemporaryFolder
+                from phantomdb.core.support.temporary import TemporaryFolder
                 options = self.store.options
                 with contextlib.suppress(OSError):           # then only statements that must spill fail
                     self._temporary = TemporaryFolder(options.temporary_folder)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.query_executor import QueryExecutor, Row
 from phantomdb.core.query.result import Result
 

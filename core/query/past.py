@@ -5,10 +5,9 @@ import datetime
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.storage.transaction import TransactionCore
-from phantomdb.core.query.errors import InvalidParameterValue, QueryError
-from phantomdb.core.query.values import casts
+from phantomdb.core.errors.statements import InvalidParameterValue, QueryError
 from phantomdb.core.storage.timestamps import timestamp_of
-from phantomdb.core.values import INTERVAL, TEXT, TIMESTAMPTZ, Interval
+from phantomdb.core.values import INTERVAL, TEXT, TIMESTAMPTZ, Interval, casts
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore

@@ -9,17 +9,18 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core import context
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.rows.row_operators import TooManyRows
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.errors import FeatureNotSupported, NumericTooWide
-from phantomdb.core.query.planning.facts import ROUTINE, facts
+from phantomdb.core.errors.statements import FeatureNotSupported, NumericTooWide
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.query.result import Result, RowStream, result_of
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
     from phantomdb.core.query.rows.parts import NodeSummary
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.query.vector.sources import TransactionSource, Way
     from phantomdb.core.tables.rows import RowTransaction
 

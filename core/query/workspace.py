@@ -19,7 +19,7 @@ from operator import itemgetter
 from typing import Any, TypeVar
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.query.errors import OutOfQueryMemory
+from phantomdb.core.errors.statements import OutOfQueryMemory
 
 T = TypeVar("T")
 ROW_BYTES = 300                          # overhead of a row in memory (objects, key), beyond twice its bytes

@@ -20,7 +20,6 @@ import contextlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core import stopping
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.control import COMPACT
 from phantomdb.core._ext.storage.ingest import IngestWriter
@@ -28,6 +27,7 @@ from phantomdb.core._ext.storage.table_writer import write_table
 from phantomdb.core.errors import StorageError
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.tree import TableMeta, overlapping, table_meta
+from phantomdb.core.support import stopping
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore

@@ -24,7 +24,7 @@ from collections.abc import Callable, Container
 from typing import Protocol
 
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
-from phantomdb.core.stopping import check, thread, waiting
+from phantomdb.core.support.stopping import check, thread, waiting
 
 KEY_TEXT_BYTES = 64
 CHECK_S = 0.1                                # interval at which a waiter checks whether it should stop

@@ -18,7 +18,7 @@ from phantomdb.core._ext.storage.folders import take
 from phantomdb.core.errors import DatabaseLocked, FileMissing
 from phantomdb.core.storage.file_names import CURRENT, LOCK, is_ours, numbered
 from phantomdb.core.storage.store import LocalStore
-from phantomdb.core.temporary import TemporaryFolder
+from phantomdb.core.support.temporary import TemporaryFolder
 
 if TYPE_CHECKING:
     from phantomdb.core.options import Options

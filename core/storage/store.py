@@ -13,7 +13,6 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core import machine
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import ClockWasAhead, NodeFolder, PhantomError
@@ -25,6 +24,7 @@ from phantomdb.core.storage.store_files import StoreFiles
 from phantomdb.core.storage.stored_options import StoredOptions
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.storage.tree import Tree
+from phantomdb.core.support import machine
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore

@@ -87,7 +87,7 @@ class StoreFiles:
         self._lock_file = self.file_system.lock(os.path.join(self.directory, LOCK))
         try:
             if getattr(self._lock_file, "was_abandoned", False):
-                from phantomdb.core.temporary import remove_left
+                from phantomdb.core.support.temporary import remove_left
                 remove_left(options.temporary_folder)
             self._open(options)
         except BaseException:

@@ -22,9 +22,9 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self, TypeVar, get_a
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace, set_closed_error
 from phantomdb.core.errors import InvalidArgument, RetryableConflict, TransactionClosed
-from phantomdb.core.resource import Resource
-from phantomdb.core.stopping import thread
 from phantomdb.core.storage.locks import LockTable
+from phantomdb.core.support.resource import Resource
+from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore

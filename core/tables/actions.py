@@ -5,8 +5,8 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import Action
-from phantomdb.core.query.values.casts import caster
 from phantomdb.core.tables.rows import DEFAULT
+from phantomdb.core.values.casts import caster
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore

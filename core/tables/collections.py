@@ -8,31 +8,20 @@
 from __future__ import annotations
 
 import json
-import os
-import time
 from collections.abc import Callable, Mapping
 from decimal import Decimal
 from importlib import import_module
-from itertools import count
 from typing import Any
 
-from phantomdb.core._ext.values.document import decode
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.errors import CheckViolation
-from phantomdb.core.query.values.dynamic_types import is_small_long
+from phantomdb.core.errors.statements import CheckViolation
 from phantomdb.core.values import JSON_NULL, Kind
+from phantomdb.core.values.dynamic_types import is_small_long
+from phantomdb.core.values.object_ids import new_object_id
 
 _KEYS = KeyCodec([(int(Kind.ANY), False, False)])
-_RANDOM = os.urandom(5)
-_numbers = count(int.from_bytes(os.urandom(3)))
-
-
-def new_object_id() -> Any:
-    """A bson.ObjectId: seconds, the process, a number. TypeError: PyMongo is not installed."""
-    payload = int(time.time()).to_bytes(4) + _RANDOM + (next(_numbers) & 0xFFFFFF).to_bytes(3)
-    return decode(bytes((Kind.OBJECT_ID,)) + payload)
 
 
 def is_exact_in_keys(identity: object) -> bool:

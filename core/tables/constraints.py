@@ -28,15 +28,15 @@ from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import ForeignKey, Index, IndexState, Table
-from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.rows.evaluate import compile_expression
-from phantomdb.core.query.values.casts import caster
-from phantomdb.core.query.values.coercion import without_parameters
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.index_layout import IndexLayout, after, picker
 from phantomdb.core.tables.rows import RowTransaction, cover_validated
 from phantomdb.core.tables.unique_keys import beginning_with, holder, in_one_spelling
 from phantomdb.core.values import Type, Value
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.coercion import without_parameters
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore

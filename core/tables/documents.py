@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core._ext.rows.document_index import DocumentIndex
 from phantomdb.core._ext.rows.matcher import Matcher
 from phantomdb.core.catalog.objects import StoredExpression, Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.functions.documents import NAME, tree_of
+from phantomdb.core.functions.documents.matching import NAME, tree_of
+from phantomdb.core.plans import plan
 
 if TYPE_CHECKING:
     from phantomdb.core.tables.index_layout import IndexLayout

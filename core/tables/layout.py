@@ -32,13 +32,13 @@ from phantomdb.core.catalog.objects import (
     IndexState,
     Table,
 )
-from phantomdb.core.query.plan import ROW_KEY, ROW_RECORD, FieldSource, Source
-from phantomdb.core.query.rows.evaluate import compile_expression
-from phantomdb.core.query.values.field_values import field_reader
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD, FieldSource, Source
 from phantomdb.core.tables.expiry import Expiry
 from phantomdb.core.tables.index_layout import ByteRange, IndexLayout, OrderedKeys, Row, picker
 from phantomdb.core.tables.row_triggers import triggers_of
 from phantomdb.core.values import Kind, Type, Value
+from phantomdb.core.values.field_values import field_reader
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.document_rows import DocumentRows

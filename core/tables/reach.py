@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.catalog.objects import Action
-from phantomdb.core.query.plan import Expression
+from phantomdb.core.plans.plan import Expression
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation

@@ -10,7 +10,7 @@ from typing import Any, Literal, Protocol
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
-from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
+from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 
 Row = tuple[Any, ...]
 Event = Literal["INSERT", "UPDATE", "DELETE"]

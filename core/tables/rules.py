@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.write_rules import IndexRule, Operation, RowRules
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.query.errors import CardinalityViolation, NumericValueOutOfRange, TriggeredDataChange
+from phantomdb.core.errors.statements import CardinalityViolation, NumericValueOutOfRange, TriggeredDataChange
 from phantomdb.core.query.planning.rewrite import columns_of
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.actions import plan_actions
 from phantomdb.core.tables.constraints import Reference, SharedKey

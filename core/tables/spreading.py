@@ -11,9 +11,9 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, id_prefix, id_range
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.storage import fence_key
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.stopping import check
 from phantomdb.core.storage.spread import rules
 from phantomdb.core.storage.transactions import KeyTransaction, run
+from phantomdb.core.support.stopping import check
 from phantomdb.core.tables.rows import RowTransaction, TableStore, cover_validated
 from phantomdb.core.tables.spread_rules import has_groups, ids_of, rules_of, spread_columns, write_rules
 

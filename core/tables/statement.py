@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_writer import Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
-from phantomdb.core.query.errors import WrongObjectType
+from phantomdb.core.errors.statements import WrongObjectType
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.tables.writer import TableWriter
 

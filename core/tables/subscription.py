@@ -1,4 +1,4 @@
-"""The subscriber's side of all kinds of subscriptions; the hub behind them is core/tables/live.py."""
+"""The subscriber's side of all kinds of subscriptions; the hub behind them is live/hub.py."""
 from __future__ import annotations
 
 import threading
@@ -8,8 +8,8 @@ from types import TracebackType
 from typing import Generic, Self, TypeVar
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.resource import Resource
-from phantomdb.core.stopping import waiting
+from phantomdb.core.support.resource import Resource
+from phantomdb.core.support.stopping import waiting
 
 T = TypeVar("T")
 

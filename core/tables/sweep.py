@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from phantomdb.core.catalog.objects import IndexState, Table
-from phantomdb.core.query.errors import IntegrityViolation
+from phantomdb.core.errors.statements import IntegrityViolation
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction, TableStore

@@ -7,10 +7,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.core.query.values.ordering import equal_intervals
 from phantomdb.core.tables.index_layout import after
 from phantomdb.core.tables.rows import cover_validated, get_validated
 from phantomdb.core.values import Interval, Value
+from phantomdb.core.values.ordering import equal_intervals
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionKeySpace

@@ -20,14 +20,14 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core import context
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, UPKEEP, after
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.errors import DatabaseClosed, SnapshotTooOld
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import UniqueViolation
+from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.tables.sweep import Swept, sweep_table
 from phantomdb.core.tables.temporary import left_ids, remove_left
 from phantomdb.core.tables.work import build_index, run_step, unfinished_builds

@@ -7,7 +7,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.values.document import encode, to_json_text
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import ForeignKey, Index, Table
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CannotCoerce,
     CheckOptionViolation,
     CheckViolation,
@@ -15,8 +15,8 @@ from phantomdb.core.query.errors import (
     NotNullViolation,
     UniqueViolation,
 )
-from phantomdb.core.query.values.casts import to_text
 from phantomdb.core.values import Type, Value
+from phantomdb.core.values.casts import to_text
 
 SHOWN_CHARACTERS = 64                # shown of each value in a failing row
 

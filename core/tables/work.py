@@ -39,8 +39,8 @@ from phantomdb.core.catalog.work import (
     ValidateForeignKey,
     ValidateNotNull,
 )
-from phantomdb.core.query.errors import UniqueViolation
-from phantomdb.core.query.rows.evaluate import compile_expression
+from phantomdb.core.errors.statements import UniqueViolation
+from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.tables import partitions, violations
 from phantomdb.core.tables.constraints import reference_of

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 class TableWriter(RowWriter):
     """Created by RowStatement.writer(). Rows are in the order of the table's columns; DEFAULT stands for a missing
-    value. Values have the Python types of core/values.py, and nobody may modify them afterwards.
+    value. Values have the Python types of core/values, and nobody may modify them afterwards.
 
     Changes raise NotNullViolation, CheckViolation, UniqueViolation, and the errors of defaults and triggers; some
     errors come only at the statement's end."""

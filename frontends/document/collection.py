@@ -23,9 +23,9 @@ from phantomdb.core.catalog.constraints import create_index, drop_index
 from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors import LimitExceeded
-from phantomdb.core.hints import COLLECTION, lead
-from phantomdb.core.query.errors import UniqueViolation
+from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.query.planning.counts import FEW_ROWS, row_count
+from phantomdb.core.support.hints import COLLECTION, lead
 from phantomdb.frontends.document.calls import bulk, parts
 from phantomdb.frontends.document.calls.distinct import one_of_each
 from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
@@ -60,7 +60,7 @@ from phantomdb.frontends.document.watching import ChangeStream
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.transactions import Transaction
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 
 from pymongo.errors import InvalidOperation
 
-from phantomdb.core.hints import CURSOR, lead
+from phantomdb.core.support.hints import CURSOR, lead
 from phantomdb.frontends.document.collation import collation_of, find_matches
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expressions.base import CHECK

@@ -22,7 +22,7 @@ from phantomdb.frontends.document.storage.names import create, find, is_listed, 
 from phantomdb.frontends.document.watching import ChangeStream
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.transactions import Transaction
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 from phantomdb.frontends.document.database import DocumentDatabase
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 
 class DocumentFrontend:

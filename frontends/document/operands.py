@@ -5,8 +5,8 @@ import math
 import re
 from typing import Any
 
-from phantomdb.core.query.errors import InvalidRegularExpression
-from phantomdb.core.query.functions.expressions import Expression
+from phantomdb.core.errors.statements import InvalidRegularExpression
+from phantomdb.core.functions.text.expressions import Expression
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, InvalidRegex
 

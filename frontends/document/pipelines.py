@@ -13,7 +13,7 @@ from bson import ObjectId
 
 from phantomdb.core._ext.rows.document_groups import Grouping
 from phantomdb.core.catalog.objects import IndexState
-from phantomdb.core.query.errors import InsufficientPrivilege, StatementTimeout
+from phantomdb.core.errors.statements import InsufficientPrivilege, StatementTimeout
 from phantomdb.frontends.document.calls.limits import check_of, limited
 from phantomdb.frontends.document.errors import CommandNotSupported, DuplicateKey, ExpressionError
 from phantomdb.frontends.document.expressions.base import CHECK
@@ -40,7 +40,7 @@ from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
 _WRITERS = ("$out", "$merge")

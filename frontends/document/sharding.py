@@ -12,7 +12,7 @@ from phantomdb.frontends.document.storage.names import check_name, create, find
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
 COMMANDS = ("shardCollection", "unshardCollection", "enableSharding")

@@ -25,8 +25,8 @@ from bson.decimal128 import create_decimal128_context
 from phantomdb.core._ext.values import document as _document
 from phantomdb.core._ext.values import objects as _objects
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.query.values.parameters import own_value
 from phantomdb.core.values import Interval, Kind
+from phantomdb.core.values.parameters import own_value
 
 __all__ = ["DECIMAL_CONTEXT", "MISSING", "Binary", "Code", "Decimal128", "Document", "Int64", "InvalidDocument",
            "MaxKey", "MinKey", "Missing", "ObjectId", "Regex", "Timestamp", "decode", "decode_value", "encode", "equal",

@@ -29,7 +29,7 @@ from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.changes import RowBatch, RowChange
     from phantomdb.core.tables.index_layout import Row
 

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any
 from graphql import GraphQLError
 
 from phantomdb.core.access.rights import Rights, rights_of
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.storage import VERSION_BYTES
-from phantomdb.core.tables.fields import KnownFields, fields_of_collection, known_fields
+from phantomdb.core.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, NOT_PERSISTED, RequestError
 from phantomdb.frontends.graphql.fields.resolvers import Resolver
 from phantomdb.frontends.graphql.lifting import DocumentLifter, LiftedDocument
@@ -29,7 +29,7 @@ from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
 CACHED_TEXTS = 1000                      # documents of one schema; texts by their hash

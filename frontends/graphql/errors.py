@@ -15,7 +15,7 @@ from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
 from phantomdb.core._ext.wire.json_writer import NotFinite, NullValue
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 
 PARSE_FAILED = "GRAPHQL_PARSE_FAILED"
 VALIDATION_FAILED = "GRAPHQL_VALIDATION_FAILED"

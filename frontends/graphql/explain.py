@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Any
 
 from graphql import DirectiveLocation, GraphQLDirective
 
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.rows.parts import NodeSummary
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 EXPLAIN = GraphQLDirective("explain", [DirectiveLocation.QUERY], description="Adds the query plans to the response.")
 

@@ -23,11 +23,11 @@ from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape
 from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core.activity.texts import normalized
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.query.live import BoundQuery, LiveQuery
-from phantomdb.core.query.planning.facts import CONTEXT, facts
-from phantomdb.core.query.session import StalePlan
-from phantomdb.core.query.values.parameters import own_values
+from phantomdb.core.plans.facts import CONTEXT, facts
+from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
+from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.tables.subscription import Subscription
+from phantomdb.core.values.parameters import own_values
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError, field_error, formatted
 from phantomdb.frontends.graphql.explain import explain_queries
@@ -41,7 +41,7 @@ from phantomdb.frontends.graphql.stored import digest_of
 
 if TYPE_CHECKING:
     from phantomdb.core.activity.history import Statement
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")

@@ -45,10 +45,10 @@ from graphql import (
 )
 
 from phantomdb.core._ext.text import graphql_text
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import BIGINT, NUMERIC
 from phantomdb.frontends.graphql.errors import RequestError
 from phantomdb.frontends.graphql.operations import Operation, operations_of, uses

@@ -43,8 +43,8 @@ from graphql import (
 
 from phantomdb.core._ext.rows.statement_runs import RunCounter
 from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.errors import (
     BAD_USER_INPUT,
     DOCUMENT_TOO_LARGE,

@@ -16,7 +16,7 @@ from functools import partial
 from typing import IO, TYPE_CHECKING, cast
 
 from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DuplicateCursor,
     DuplicateStatement,
     FeatureNotSupported,
@@ -53,9 +53,9 @@ from phantomdb.frontends.postgres.reports import Reports
 from phantomdb.frontends.sql.statements import Statement, Statements
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontend_types import Host
+    from phantomdb.core.frontends.interfaces import Host
     from phantomdb.core.query.result import Result, Row
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.output import Output
 
 PORTION_ROWS = 500                       # converted at a time

@@ -11,7 +11,7 @@ from phantomdb.frontends.postgres.messages import INT32, ProtocolViolation, erro
 from phantomdb.frontends.postgres.output import Output
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontend_types import Host
+    from phantomdb.core.frontends.interfaces import Host
     from phantomdb.frontends.postgres.backend import Backend
 
 # PostgreSQL's own limits: of the messages that carry a statement or values, and of all others.
@@ -21,7 +21,7 @@ _EXECUTE, _SYNC, _TERMINATE = b"ESX"
 
 
 class PostgresConversation:
-    """A Conversation of core/frontend_types.py."""
+    """A Conversation of core/frontends/interfaces.py."""
 
     def __init__(self, host: Host) -> None:
         self._host, self._output = host, Output(host)

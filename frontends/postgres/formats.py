@@ -9,11 +9,18 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
+from phantomdb.core.catalog.system.binary_values import (
+    binary_reader,
+    binary_writer,
+    decoded,
+    encoded,
+    shown_oid,
+    shown_type,
+)
 from phantomdb.core.catalog.system.types import TYPES, type_modifier
-from phantomdb.core.query.errors import InvalidParameterValue
-from phantomdb.core.query.values.binary import binary_reader, binary_writer, decoded, encoded, shown_oid, shown_type
-from phantomdb.core.query.values.casts import caster, writer
+from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.values import JSON, TEXT, VOID, Kind, Type, array
+from phantomdb.core.values.casts import caster, writer
 from phantomdb.frontends.postgres._ext.fields import (
     BINARY_INTEGER,
     BOOLEAN,

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.statements import Statements

@@ -12,12 +12,12 @@ import secrets
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query.errors import FeatureNotSupported, QueryError, SyntaxFailure
+from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, SyntaxFailure
 from phantomdb.frontends.postgres.backend import Backend
 from phantomdb.frontends.postgres.messages import INT32, UINT32, Fields, ProtocolViolation, message
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontend_types import Host, Scram
+    from phantomdb.core.frontends.interfaces import Host, Scram
     from phantomdb.frontends.postgres.output import Output
 
 MAJOR_VERSION, CANCEL_REQUEST = 3, 80877102

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.query.values.binary import shown_oid
+from phantomdb.core.catalog.system.binary_values import shown_oid
 from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.postgres.formats import (
     BINARY_FORMAT,

@@ -16,8 +16,8 @@ from phantomdb.frontends.postgres.portals import FORMATS_MAX, Portal, Prepared
 from phantomdb.frontends.sql.statements import Shortcut, Statement, Statements, lift
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontend_types import Host
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.frontends.interfaces import Host
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.formats import RowFormat
     from phantomdb.frontends.sql.statements import Description
 

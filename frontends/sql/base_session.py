@@ -10,21 +10,22 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core import context
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.history import TEXT_MAX
-from phantomdb.core.bounded import Bounded
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     GroupingError,
     InvalidColumnReference,
     QueryError,
     SyntaxFailure,
 )
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.query.fast.plans import prepare
 from phantomdb.core.query.result import Result, RowStream
-from phantomdb.core.query.session import StalePlan
+from phantomdb.core.query.sessions.session import StalePlan
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
@@ -48,8 +49,8 @@ from phantomdb.frontends.sql.syntax.parse import CHANGES
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function
-    from phantomdb.core.query.session import Session
-    from phantomdb.core.shortcuts import Reason
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.shortcuts import Reason
 
 T = TypeVar("T")
 

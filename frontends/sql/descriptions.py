@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import IndeterminateDatatype, QueryError, StatementTooComplex, SyntaxFailure
+from phantomdb.core.errors.statements import IndeterminateDatatype, QueryError, StatementTooComplex, SyntaxFailure
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import walk
-from phantomdb.core.query.values.coercion import without_parameters
 from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type, array
+from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql import settings
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder

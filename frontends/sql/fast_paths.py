@@ -5,16 +5,16 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.statement_runs import GuardedRun
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, VOLATILE, facts
 from phantomdb.core.query.fast.queries import FastQuery
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
-from phantomdb.core.query.planning.facts import CONTEXT, ELSEWHERE, ROUTINE, VOLATILE, facts
-from phantomdb.core.query.values.parameters import is_wide
+from phantomdb.core.values.parameters import is_wide
 from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, fast_key
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
-    from phantomdb.core.shortcuts import Reason
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.frontends.sql.plan_cache import BoundStatement
 
 

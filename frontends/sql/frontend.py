@@ -17,19 +17,19 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.statement_runs import KnownTexts
 from phantomdb.core._ext.text import sql_text
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CharacterNotInRepertoire,
     FeatureNotSupported,
     QueryError,
     StatementTooComplex,
     SyntaxFailure,
 )
+from phantomdb.core.plans import plan
 from phantomdb.core.query.fast import control
 from phantomdb.core.query.fast.statements import FastChange, FastStatement
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.result import Result, Row, RowStream
-from phantomdb.core.query.values.parameters import own_values
+from phantomdb.core.values.parameters import own_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters, fast_key, parameter_values, representative
 from phantomdb.frontends.sql.plan_cache import BoundStatement
@@ -48,10 +48,10 @@ from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Function, Table, Trigger
-    from phantomdb.core.query.builder import Builder
+    from phantomdb.core.plans.builder import Builder
     from phantomdb.core.query.fast.attempts import Attempt
-    from phantomdb.core.query.live import LiveQuery
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.live.queries import LiveQuery
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.values import Type
     from phantomdb.frontends.sql.binding.scope import Variables
 
@@ -228,7 +228,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
     def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None,
              attempt: Attempt | None = None) -> Any:
-        """The value or the rows of a user's function, for core/query/session_routines.py."""
+        """The value or the rows of a user's function, for core/query/sessions/routines.py."""
         return _routines().call(self, function, arguments, columns, attempt)
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None,
@@ -315,7 +315,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         parameters, own = own_values(parameters), SqlSession(self.session.another())
         mismatches: Counter[tuple[str, ...]] = Counter()
 
-        from phantomdb.core.query.live import BoundQuery, LiveQuery
+        from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
 
         def bind() -> BoundQuery:
             bound = own.bind(statements[0], parameters, mismatches)

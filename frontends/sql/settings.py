@@ -16,8 +16,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.query.context import POSTGRESQL_VERSION, Configuration
-from phantomdb.core.query.errors import (
+from phantomdb.core.context import POSTGRESQL_VERSION, Configuration
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidParameterValue,
     InvalidTransactionState,
@@ -25,10 +25,10 @@ from phantomdb.core.query.errors import (
     UndefinedObject,
 )
 from phantomdb.core.query.result import Result, result_of
-from phantomdb.core.query.values.time_zones import canonical_name, name_of_offset
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation
 from phantomdb.core.values import TEXT, Type
+from phantomdb.core.values.time_zones import canonical_name, name_of_offset
 from phantomdb.core.version import __version__
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
 
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from phantomdb.core.catalog.objects import CatalogObject
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 Check = Callable[[str], str]
 Effect = Callable[["Session", str], None]
@@ -520,11 +520,11 @@ def begin(session: Session, modes: list[Node]) -> None:
 
 def _written_value(name: str, nodes: list[Node]) -> str:
     if "TypeCast" in nodes[0]:                               # TIME ZONE INTERVAL '-02:30' HOUR TO MINUTE
-        from phantomdb.core.query.functions.zones import zone_of_interval
-        from phantomdb.core.query.values.intervals import read_interval
+        from phantomdb.core.functions.moments.zones import zone_of_interval
+        from phantomdb.core.values.intervals import read_interval
         ahead = zone_of_interval(read_interval(text_of_constant(nodes[0]["TypeCast"]["arg"]))).utcoffset(None)
         return name_of_offset(ahead or timedelta())
-    from phantomdb.core.query.functions.quoting import quote_ident
+    from phantomdb.core.functions.text.quoting import quote_ident
     texts = map(text_of_constant, nodes)
     return ", ".join(map(quote_ident, texts) if name.lower() == "search_path" else texts)
 

@@ -15,13 +15,13 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import IO, TYPE_CHECKING, Any, Literal, NamedTuple, cast
 
+from phantomdb.core import context
 from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core._ext.text.sql_text import lift
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of
 from phantomdb.core.catalog.system.types import TYPES, VOID_OID
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     NoActiveTransaction,
     SyntaxFailure,
@@ -32,8 +32,8 @@ from phantomdb.core.query.fast.control import Control
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
 from phantomdb.core.query.notices import warning
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.values.time_zones import zone_named
 from phantomdb.core.values import VOID, Composite, Enumeration, Type, array, composed, enumerated
+from phantomdb.core.values.time_zones import zone_named
 from phantomdb.frontends.sql import descriptions, settings
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.descriptions import Columns, Description
@@ -45,7 +45,7 @@ from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.frontend import SqlSession
 
 __all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements",
@@ -345,7 +345,7 @@ class Statements:
 
 
 class _Conversion:
-    """A statement's context (core/query/context.py) that computes only what a conversion asks for."""
+    """A statement's context (core/context.py) that computes only what a conversion asks for."""
 
     def __init__(self, session: Session) -> None:
         self._session = session

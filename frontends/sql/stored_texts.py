@@ -13,6 +13,7 @@ from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from phantomdb.core import context
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts
@@ -21,10 +22,10 @@ from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.expressions import string_text
 from phantomdb.core.catalog.system.extensions import EXTENSION_OF
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.functions.quoting import parse_ident, quote_ident
-from phantomdb.core.query.functions.registry import overloads
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.registry import overloads
+from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Composite, Enumeration
 from phantomdb.frontends.sql.binding.datatypes import is_built_in
 from phantomdb.frontends.sql.binding.output_names import output_name
@@ -197,7 +198,7 @@ def _with_output_names(written: str, names: Sequence[str]) -> str:
 
 
 def _output_names(written: str) -> tuple[str, ...]:
-    from phantomdb.core.query.builder import Builder
+    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.binding.queries import QueryBinder
     statement, now = Statement(written), context.current()

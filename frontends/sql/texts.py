@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from phantomdb.core.errors import LimitExceeded, RetryableConflict
-from phantomdb.core.query.errors import NoActiveTransaction
+from phantomdb.core.errors.statements import NoActiveTransaction
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.session import RETRY_TIMEOUT_S
+from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.transactions import Tries
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters

@@ -213,9 +213,9 @@ def import_(
     """
     from phantomdb.cli import transfer
     from phantomdb.core.errors import InvalidArgument
+    from phantomdb.core.files.detection.source import Form
     from phantomdb.core.files.importing import Import
     from phantomdb.core.files.names import Name
-    from phantomdb.core.files.source import Form
 
     modes = [name for name, chosen in (("create", create), ("append", append), ("replace", replace)) if chosen]
     if len(modes) > 1:

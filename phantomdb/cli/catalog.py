@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from phantomdb.cli.drawing import Rows
-from phantomdb.core.query.errors import UndefinedTable
+from phantomdb.core.errors.statements import UndefinedTable
 from phantomdb.core.values import TEXT
 
 _OWN = "n.nspname NOT IN ('pg_catalog', 'information_schema')"

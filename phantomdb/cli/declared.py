@@ -1,4 +1,4 @@
-"""Options of a command, made from the dataclasses that declare them (core/declarations.py): nothing is listed twice.
+"""Options of a command, made from the dataclasses that declare them (core/support/declarations.py).
 
     @with_options(limits=ServerOptions)              phantomdb serve DIR --threads 32 --body-timeout-s 5
     def serve(..., limits: ServerOptions)            limits == ServerOptions(threads=32, body_timeout_s=5.0)
@@ -17,7 +17,7 @@ import typer
 from typer.core import TyperCommand
 
 if TYPE_CHECKING:
-    from phantomdb.core.declarations import Declared
+    from phantomdb.core.support.declarations import Declared
 
 Command = Callable[..., None]
 

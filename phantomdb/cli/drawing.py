@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from phantomdb.core.query.values.casts import output_text
 from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.casts import output_text
 
 FORMATS = ("table", "csv", "jsonl", "markdown")
 NULL = "NULL"

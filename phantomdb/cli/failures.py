@@ -14,7 +14,13 @@ from collections.abc import Iterable
 from phantomdb.cli.drawing import shown, width_of
 from phantomdb.cli.words import KEYWORDS
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.errors import QueryError, SyntaxFailure, UndefinedColumn, UndefinedFunction, UndefinedTable
+from phantomdb.core.errors.statements import (
+    QueryError,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedFunction,
+    UndefinedTable,
+)
 
 LINE_COLUMNS = 100                       # how much of a long line is shown, around the position
 _FUNCTION = re.compile(r"function (\w+)")

@@ -123,7 +123,7 @@ def restore(backup: Path, folder: Path, moment: str | None) -> None:
         _open_backup(folder).close()
         console().print(f"{backup} is copied to {folder.absolute()}", markup=False)
         return
-    from phantomdb.core.restore import restore_as_of
+    from phantomdb.core.backups.point_in_time import restore_as_of
     as_of = time_of(moment)
     with _open_backup(backup) as db:
         restore_as_of(db, folder.absolute(), as_of)

@@ -100,7 +100,7 @@ def run_shell(target: str, *, commands: Sequence[str], format_name: str, read_on
 
 def piped_lines() -> Iterator[str]:
     """Standard input as it arrives. Raises CommandError if it is not UTF-8, or UTF-16 as PowerShell writes it."""
-    from phantomdb.core.files.encodings import wide_encoding
+    from phantomdb.core.files.detection.encodings import wide_encoding
     peek = getattr(getattr(sys.stdin, "buffer", None), "peek", None)
     if peek is not None and (encoding := wide_encoding(peek(4096))) and isinstance(sys.stdin, io.TextIOWrapper):
         sys.stdin.reconfigure(encoding=encoding, errors="strict")

@@ -25,8 +25,8 @@ from phantomdb.cli.drawing import Rows, drawer, shown
 from phantomdb.cli.failures import described
 from phantomdb.cli.statements import StatementScanner
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedFunction
-from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction
+from phantomdb.core.functions.text.quoting import quote_ident
 
 if TYPE_CHECKING:
     from phantomdb.cli.catalog import Names

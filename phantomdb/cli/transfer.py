@@ -76,7 +76,7 @@ def pace(rows: int, size_bytes: int, seconds: float) -> str:
 
 def table_name(path: str) -> str:
     """A table name from a file name: my flights-2013.csv.gz becomes my_flights_2013."""
-    from phantomdb.core.files.recognition import COMPRESSED
+    from phantomdb.core.files.detection.recognition import COMPRESSED
     stem = Path(path).stem if Path(path).suffix.lower() in COMPRESSED else path
     return re.sub(r"\W+", "_", Path(stem).stem.lower()).strip("_") or "imported"
 
@@ -92,8 +92,8 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
         return
     import typer
 
+    from phantomdb.core.files.detection.recognition import kind_of
     from phantomdb.core.files.files import opened as opened_file
-    from phantomdb.core.files.recognition import kind_of
     if Path(target).is_file() and not Path(job.path).is_file() and job.path != "-":
         raise InvalidArgument(f"{target} is a file, and the database comes first: phantomdb import {job.path} {target}")
     with _spooled(job.path) as job.path, opened_file(job.path) as file, opened(_target(target, job)) as db:
@@ -133,7 +133,7 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
 
 def _tables_of(job: Import) -> list[str]:
     """The tables to import from a SQLite database, each under its own name; empty for other files."""
-    from phantomdb.core.files import sqlite_files
+    from phantomdb.core.files.sqlite import tables as sqlite_files
     with open(job.path, "rb") as file:
         if file.read(len(sqlite_files.MAGIC)) != sqlite_files.MAGIC:
             return []

@@ -8,9 +8,9 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, method
 from phantomdb.client.transactions import Transaction
 from phantomdb.client.upkeep import EmbeddedOnly
-from phantomdb.core.hints import DATABASE, missing
-from phantomdb.core.resource import Resource
 from phantomdb.core.storage.transactions import Isolation
+from phantomdb.core.support.hints import DATABASE, missing
+from phantomdb.core.support.resource import Resource
 
 # What a client lacks, and what to use instead.
 INSTEAD = {

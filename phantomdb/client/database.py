@@ -31,9 +31,9 @@ from phantomdb.protocol.servers import Target
 
 if TYPE_CHECKING:
     from phantomdb.client.documents import RemoteDocuments
-    from phantomdb.core.document_types import Collection
+    from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.notifications.messages import Notification
-    from phantomdb.core.query.live import LiveUpdate
+    from phantomdb.core.query.live.queries import LiveUpdate
     from phantomdb.core.storage.feed import Batch
     from phantomdb.core.tables.changes import RowBatch
 

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 from phantomdb.client.servers import FolderServer
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.protocol import link
 from phantomdb.protocol.answers import VERSION, Done, Failure, Welcome
 from phantomdb.protocol.drivers import Driver

@@ -27,7 +27,7 @@ async def load(connection: Connection, /, table: str, data: Any, columns: Sequen
             return loaded_rows(await files.import_(connection, source, job))
     import tempfile
 
-    from phantomdb.core.files.load import new_table, reader_of
+    from phantomdb.core.files.loading.load import new_table, reader_of
     reader = await connection.driver.slowly(reader_of, data)
     if create:
         reader, definition = new_table(table, reader, columns, schema)

@@ -20,7 +20,7 @@ from phantomdb.protocol.values import packed, unpacked
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core.query.vector.arrow_results import ReceivedRows
+    from phantomdb.core.query.vector.arrow.results import ReceivedRows
 
 KEPT_BYTES = 4 << 20                     # of passed pages in memory; more go to the file
 # Runs the query anew: its first page and its rest. None if it is too late for that.
@@ -143,7 +143,7 @@ class RemoteRows:
         pages = self._all()
         if isinstance(self._pages[0], bytes):
             return received(self._names, self._types, list(pages)).arrow()
-        from phantomdb.core.query.vector.arrow_rows import table_of
+        from phantomdb.core.query.vector.arrow.rows import table_of
         rows = [row for page in pages for row in rows_of(self._names, self._types, page)]
         return table_of(self._names, self._types, rows, is_for_users=True)
 
@@ -177,7 +177,7 @@ class _Parts:
 
 
 def received(names: Sequence[str], types: Sequence[Type], streams: list[Any]) -> ReceivedRows:
-    from phantomdb.core.query.vector.arrow_results import ReceivedRows
+    from phantomdb.core.query.vector.arrow.results import ReceivedRows
     return ReceivedRows(names, types, streams)
 
 

@@ -12,7 +12,7 @@ from phantomdb.client.pages import Items, Paged, Rest
 from phantomdb.client.rows import RemoteRows, rows_of
 from phantomdb.client.states import NONE
 from phantomdb.client.texts import Effect, effects_of
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.query.result import Result, Row
 from phantomdb.protocol.answers import Done, Rows
 from phantomdb.protocol.errors import NotSendable

@@ -13,9 +13,9 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Only
 from phantomdb.client.upkeep import value_of
 from phantomdb.core.notifications.messages import Notification
-from phantomdb.core.query.live import LiveUpdate, RowStep
-from phantomdb.core.resource import Resource
+from phantomdb.core.query.live.queries import LiveUpdate, RowStep
 from phantomdb.core.storage.feed import Batch, Change
+from phantomdb.core.support.resource import Resource
 from phantomdb.core.tables.changes import RowBatch, RowChange
 from phantomdb.core.values import Type
 from phantomdb.protocol.answers import Item, Subscribed

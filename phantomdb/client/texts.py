@@ -54,7 +54,7 @@ def _words(text: bytes, most: int | None = None) -> list[bytes]:
 def may_write(query: str) -> bool:
     """Whether a text whose statements all begin like queries may change something all the same: by SELECT INTO, by
     EXPLAIN ANALYZE, or by a function that is not built in."""
-    from phantomdb.core.query.functions.index import NAMES
+    from phantomdb.core.functions.index import NAMES
     words = _words(query.encode())
     called = {word.decode().lower() for word, following in pairwise(words)
               if following == b"(" and (word[-1:].isalnum() or word[-1:] in b'_"' or not word.isascii())}

@@ -12,9 +12,9 @@ from collections.abc import Callable
 from math import inf
 from typing import Any
 
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.transactions import HOLD_MAX_S, name_of
+from phantomdb.core.support.bounded import Bounded
 
 RUN_TIMEOUT_S = 30.0
 TURNS = 1000                             # calls that take turns after a conflict; then it runs without again

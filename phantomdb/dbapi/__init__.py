@@ -8,7 +8,7 @@ A connection is a session. Unless `autocommit`, its first statement begins a tra
 ends; BEGIN and COMMIT statements do the same. Connections to one path share one open database in the process: the last
 one closes it.
 
-Rows are tuples of the Python types in core/values.py; a type in `description` is one of its Types, which compares equal
+Rows are tuples of the Python types in core/values; a type in `description` is one of its Types, which compares equal
 to STRING, BINARY, NUMBER, DATETIME or ROWID.
 """
 from __future__ import annotations

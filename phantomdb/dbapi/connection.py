@@ -11,8 +11,8 @@ from typing import IO, TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 from phantomdb.core._ext.rows.result_cursor import ConnectionFields, ResultCursor
 from phantomdb.core.database import Database
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.hints import CONNECTION, lead
-from phantomdb.core.resource import Resource
+from phantomdb.core.support.hints import CONNECTION, lead
+from phantomdb.core.support.resource import Resource
 from phantomdb.dbapi.errors import (
     TRANSLATED,
     DatabaseError,
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core.query.result import Result
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import Isolation
     from phantomdb.core.tables.rows import RowTransaction
 

@@ -16,7 +16,7 @@ from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 T = TypeVar("T")
 TIMEOUT_S = 10.0

@@ -163,7 +163,7 @@ def _of_pymongo(name: str, text: str, details: Any) -> Exception:
 @cache
 def _classes() -> dict[str, type[PhantomError]]:
     """All of our errors, by code."""
-    import phantomdb.core.query.errors
+    import phantomdb.core.errors.statements
     import phantomdb.frontends.document.errors  # noqa: F401 - defines some
     by_code: dict[str, type[PhantomError]] = {}
     waiting = [PhantomError]

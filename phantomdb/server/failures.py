@@ -24,7 +24,7 @@ from phantomdb.core.errors import (
     RetryableConflict,
     WritesStopped,
 )
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     InsufficientPrivilege,
     LockNotAvailable,
     OutOfQueryMemory,

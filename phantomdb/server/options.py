@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.declarations import Declared, flag, folder, number, text, texts
+from phantomdb.core.support.declarations import Declared, flag, folder, number, text, texts
 
 _DAY_S = 86_400.0
 

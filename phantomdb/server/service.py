@@ -24,12 +24,12 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from starlette.requests import HTTPConnection, Request
 
+from phantomdb.core import context
 from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query import context
-from phantomdb.core.query.cancellation import Cancellation
-from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
-from phantomdb.core.stopping import thread
+from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
+from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.quotas import Capacity, Place, Quota
 from phantomdb.server.admission.turns import Turn
@@ -41,7 +41,7 @@ from phantomdb.server.users.allowances import Allowance, Allowances
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.authentication import Caller

@@ -8,9 +8,9 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
-from phantomdb.core.frontend_types import HostedFrontend, WireFrontend
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.frontends import frontend
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.frontends.interfaces import HostedFrontend, WireFrontend
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service

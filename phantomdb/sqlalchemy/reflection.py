@@ -14,6 +14,7 @@ from sqlalchemy.dialects import postgresql as pg
 from sqlalchemy.dialects.postgresql.base import PGDialect
 from sqlalchemy.engine.reflection import ObjectKind, ObjectScope, cache
 
+from phantomdb.core import context
 from phantomdb.core.catalog.objects import (
     TEMPORARY_SCHEMA,
     Column,
@@ -27,12 +28,11 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.system import definitions, written
 from phantomdb.core.catalog.system import objects as o
-from phantomdb.core.query import context
 from phantomdb.core.values import Kind, Type
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog, Relation
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")

@@ -8,7 +8,7 @@ from notes import SUB, error_of, ids, user
 from pymongo import ReturnDocument, UpdateOne
 from pymongo.errors import DuplicateKeyError, PyMongoError
 
-from phantomdb.core.query.errors import InsufficientPrivilege
+from phantomdb.core.errors.statements import InsufficientPrivilege
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from notes import SHARING, SUB, error_of, user
 
-from phantomdb.core.query.errors import InsufficientPrivilege
+from phantomdb.core.errors.statements import InsufficientPrivilege
 
 WAIT_S = 60
 QUERIES = ("SELECT id, title FROM note ORDER BY id", "SELECT count(*) FROM note WHERE upper(owner) <> 'X'",

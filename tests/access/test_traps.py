@@ -8,8 +8,8 @@ import pytest
 from notes import SHARING, SUB, error_of, ids, state_of, user
 
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import InsufficientPrivilege
+from phantomdb.core.errors.statements import InsufficientPrivilege
+from phantomdb.core.plans import plan
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.values import INT

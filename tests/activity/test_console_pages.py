@@ -9,7 +9,7 @@ import pytest
 from console_tools import Browser
 from server_tools import Client, served
 
-from phantomdb.core.query.errors import StatementCancelled
+from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.server import keys
 
 SETUP = """

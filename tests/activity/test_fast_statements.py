@@ -14,7 +14,7 @@ from postgres_wire import served
 import phantomdb
 from phantomdb.core.activity import history
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.query.errors import SessionTerminated, StatementCancelled
+from phantomdb.core.errors.statements import SessionTerminated, StatementCancelled
 
 RUNS = 40
 READ, CHANGE = "SELECT n FROM item WHERE id = $1", "UPDATE item SET n = n + $1 WHERE id = $2"

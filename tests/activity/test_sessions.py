@@ -12,7 +12,7 @@ from server_tools import served
 
 import phantomdb
 from phantomdb.core.errors import TransactionClosed
-from phantomdb.core.query.errors import InsufficientPrivilege, SessionTerminated, StatementCancelled
+from phantomdb.core.errors.statements import InsufficientPrivilege, SessionTerminated, StatementCancelled
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import pytest
 from both_servers import Both, script
 
 import phantomdb
-from phantomdb.core.query.errors import CheckViolation, FeatureNotSupported
+from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported
 
 WHERE = """
 SELECT tableoid::regclass, id, day FROM reading

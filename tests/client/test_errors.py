@@ -10,7 +10,7 @@ from relays import Served
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.core import errors
-from phantomdb.core.query import errors as query_errors
+from phantomdb.core.errors import statements as query_errors
 from phantomdb.protocol.errors import described, error_of
 from phantomdb.protocol.values import packed, unpacked
 

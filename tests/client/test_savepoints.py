@@ -9,7 +9,7 @@ import pytest
 from relays import Served
 
 import phantomdb
-from phantomdb.core.query.errors import UndefinedTable
+from phantomdb.core.errors.statements import UndefinedTable
 
 
 @pytest.fixture(params=["open", "connect"])

@@ -13,7 +13,7 @@ from servers import Nearby, are_equal, eventually, spread
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.errors import SessionTerminated
+from phantomdb.core.errors.statements import SessionTerminated
 from phantomdb.server.cluster.member import Member
 
 

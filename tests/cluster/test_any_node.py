@@ -15,9 +15,9 @@ from raw_calls import Raw
 from servers import Nearby, are_equal, eventually, spread, status
 
 import phantomdb
-from phantomdb.core.advisory_locks import AdvisoryLocks
+from phantomdb.core.activity.advisory_locks import AdvisoryLocks
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.query.errors import LockNotAvailable, StatementCancelled
+from phantomdb.core.errors.statements import LockNotAvailable, StatementCancelled
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.errors import ConnectionLost, TransactionLost
 from phantomdb.protocol.questions import ask, nodes_at

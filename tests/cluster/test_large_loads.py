@@ -10,7 +10,7 @@ import pytest
 from servers import Nearby, eventually
 
 import phantomdb
-from phantomdb.core.query.errors import UniqueViolation
+from phantomdb.core.errors.statements import UniqueViolation
 
 ROWS = 40_000                            # 5 MB, and a transaction spills beyond 1.2 MB
 

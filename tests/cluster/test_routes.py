@@ -17,7 +17,7 @@ from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.cluster.transactions.tasks import Future
-from phantomdb.core.query.errors import UniqueViolation
+from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.protocol.questions import ask, nodes_at
 
 KEYS: dict[str, Callable[[int], Any]] = {

@@ -10,7 +10,7 @@ import pytest
 from servers import Nearby, are_equal, eventually, status
 
 import phantomdb
-from phantomdb.core.advisory_locks import AdvisoryLocks
+from phantomdb.core.activity.advisory_locks import AdvisoryLocks
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.errors import ConnectionLost, TransactionLost
 from phantomdb.protocol.questions import ask, nodes_at

@@ -14,8 +14,8 @@ from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import CommitUnknown, NotLeader
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.temporary import left_ids
 from phantomdb.server.cluster.request_term import in_term
 

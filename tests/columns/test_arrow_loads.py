@@ -17,7 +17,7 @@ import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.files import load, stored_columns, whole_rows
+from phantomdb.core.files.loading import load, stored_columns, whole_rows
 from phantomdb.core.files.values import Batch
 
 UUID = uuid.UUID("0123abcd-ef01-2345-6789-abcdef012345")

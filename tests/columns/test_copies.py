@@ -12,9 +12,9 @@ from copied import ROWS, SUM, TOTAL, ask, by_copy, files_of, fill, made, session
 import phantomdb
 from phantomdb.core._ext.rows.arrow_reader import FROM_IDENTITY, ArrowColumn, ArrowReader
 from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.copies import changes, keeper
-from phantomdb.core.query.errors import NumericTooWide
 from phantomdb.core.tables.spreading import spread_tables
 from phantomdb.core.values import Kind
 from phantomdb.testing.local_groups import LocalGroups

@@ -17,7 +17,7 @@ from spread_everything import spread_everything
 
 import phantomdb
 from phantomdb.core.errors import PhantomError, RetryableConflict, SnapshotTooOld
-from phantomdb.core.files import load
+from phantomdb.core.files.loading import load
 from phantomdb.core.query.copies import changes, copy, files, keeper, lookups, making
 from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.rows import lookups as row_lookups

@@ -9,7 +9,7 @@ from waiting import until
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query.errors import UniqueViolation
+from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
 

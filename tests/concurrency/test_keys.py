@@ -13,8 +13,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors.statements import IntegrityViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import IntegrityViolation
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.frontends.sql.frontend import SqlSession

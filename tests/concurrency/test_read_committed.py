@@ -12,9 +12,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.files import load as loading
+from phantomdb.core.errors import statements as e
+from phantomdb.core.files.loading import load as loading
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query import errors as e
 from phantomdb.dbapi.errors import sqlstate_of
 from phantomdb.frontends.sql.frontend import SqlSession
 

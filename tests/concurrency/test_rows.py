@@ -17,7 +17,7 @@ from workers import SMALL, and_then, run_together, until
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query.errors import CheckViolation, ForeignKeyViolation, UndefinedTable, UniqueViolation
+from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, UndefinedTable, UniqueViolation
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
 

@@ -19,8 +19,8 @@ from sweep import ROOT, SMALL
 
 import phantomdb
 from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import QueryError
 from phantomdb.core.tables import work
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.frontends.sql.frontend import SqlSession

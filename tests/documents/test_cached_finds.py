@@ -19,7 +19,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.document.wire.connection import DocumentConnection
 from phantomdb.server.admission.client import Client, Origin
 from phantomdb.server.node.loop import NodeServer
-from phantomdb.server.node.wire_node import WireNode
+from phantomdb.server.node.mongo.node import WireNode
 
 SESSION = bson.Binary.from_uuid(uuid4())
 KEYS = [5, 1 << 40, 5.5, "cup", b"cup", True, None, bson.ObjectId(), uuid4(), datetime.datetime(2024, 1, 2), {"a": 1}]

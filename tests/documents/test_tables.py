@@ -8,7 +8,7 @@ import pytest
 from pymongo import InsertOne, UpdateOne
 
 import phantomdb
-from phantomdb.core.query.errors import TriggeredDataChange
+from phantomdb.core.errors.statements import TriggeredDataChange
 
 SCHEMA = """
     CREATE TABLE item (id serial PRIMARY KEY, name text, n integer DEFAULT 0,

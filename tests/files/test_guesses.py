@@ -12,7 +12,7 @@ import pytest
 import xlsxwriter
 
 from phantomdb.core.errors import LimitExceeded
-from phantomdb.core.query.errors import BadFileFormat, CharacterNotInRepertoire, QueryError
+from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire, QueryError
 from phantomdb.core.values import Interval
 
 

@@ -14,7 +14,7 @@ from typer.testing import CliRunner
 
 import phantomdb
 from phantomdb.cli.app import app
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 
 SCRIPT = """
 CREATE TABLE book (id integer PRIMARY KEY AUTOINCREMENT, author_id integer REFERENCES Author ON DELETE CASCADE,

@@ -12,8 +12,8 @@ import psycopg
 from psycopg.adapt import Loader
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.values.casts import cast
 from phantomdb.core.values import TEXT, Kind, Type
+from phantomdb.core.values.casts import cast
 from phantomdb.frontends.sql.frontend import SqlSession
 
 Row = tuple[str | None, ...]

@@ -13,7 +13,7 @@ import random_access
 from postgres_server import PostgresServer
 
 import phantomdb
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 
 Run = Callable[[str], tuple[object, int]]
 

@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning import access
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.rows import executor, scans

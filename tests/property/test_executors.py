@@ -25,11 +25,11 @@ from schemas import Table, literal_of
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.copies import keeper, making
-from phantomdb.core.query.errors import FeatureNotSupported, QueryError
-from phantomdb.core.query.values.json import write_json
 from phantomdb.core.values import Interval
+from phantomdb.core.values.json import write_json
 from phantomdb.frontends.sql.frontend import SqlSession
 
 QUERIES_PER_SCHEMA = 6

@@ -19,16 +19,15 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.functions import registry
-from phantomdb.core.query.functions.registry import FunctionKind, Like, Overload, Resolved, Volatility
-from phantomdb.core.query.values import casts
-from phantomdb.core.query.values.numbers import round_half_away, to_real
-from phantomdb.core.query.vector import arrow_values, functions
-from phantomdb.core.query.vector import casts as cast_duckdb
-from phantomdb.core.query.vector.casts import FREE_SCALE
-from phantomdb.core.query.vector.lower_literals import literal
+from phantomdb.core import context
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions import cast_forms as cast_duckdb
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.cast_forms import FREE_SCALE
+from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Resolved, Volatility
+from phantomdb.core.query.vector import functions
+from phantomdb.core.query.vector.arrow import values as arrow_values
+from phantomdb.core.query.vector.lowering.literals import literal
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -51,10 +50,12 @@ from phantomdb.core.values import (
     Kind,
     Type,
     array,
+    casts,
     char,
     decimal,
     varchar,
 )
+from phantomdb.core.values.numbers import round_half_away, to_real
 
 NOW = context.StatementContext(now=datetime.datetime(2024, 2, 29, 12, 30, tzinfo=datetime.UTC),
                                timezone="Europe/Berlin")

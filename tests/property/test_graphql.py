@@ -14,8 +14,8 @@ from hypothesis import given, reject, settings
 from hypothesis import strategies as st
 
 import phantomdb
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import QueryError
 
 TABLES = """
 CREATE TABLE a (id integer PRIMARY KEY, n integer, s text);

@@ -16,8 +16,8 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.errors import CorruptionError
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import QueryError
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession

@@ -9,7 +9,7 @@ import pytest
 from spread_tools import counts, is_spread, keys_by_place, requests_of, table_of
 
 import phantomdb
-from phantomdb.core.query.errors import QueryError, UniqueViolation
+from phantomdb.core.errors.statements import QueryError, UniqueViolation
 from phantomdb.core.storage.spread.router import ROOT
 from phantomdb.core.tables import work
 from phantomdb.core.tables.spreading import spread_tables

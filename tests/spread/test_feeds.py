@@ -9,9 +9,9 @@ import pytest
 from spread_tools import counts, is_spread
 
 import phantomdb
+from phantomdb.core.backups.point_in_time import restore_as_of
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import FeedLost, FileAlreadyExists, SnapshotTooOld
-from phantomdb.core.restore import restore_as_of
 from phantomdb.core.storage.feed import Feed, open_feed
 from phantomdb.core.storage.spread import changes
 from phantomdb.core.storage.spread.participant import Participant

@@ -9,8 +9,8 @@ import pytest
 from spread_tools import requests_of
 
 import phantomdb
+from phantomdb.core.errors.statements import ForeignKeyViolation, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import ForeignKeyViolation, UniqueViolation
 from phantomdb.core.storage.spread import fetching
 from phantomdb.core.tables.spreading import spread_tables
 from phantomdb.testing.local_groups import LocalGroups

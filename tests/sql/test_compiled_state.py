@@ -12,7 +12,7 @@ import phantomdb.dbapi
 from phantomdb.core._ext.rows.session_fields import RowsFields
 from phantomdb.core.access.rows import GuardedRows
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query.errors import UndefinedColumn
+from phantomdb.core.errors.statements import UndefinedColumn
 
 
 @pytest.fixture

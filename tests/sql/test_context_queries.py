@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from phantomdb import dbapi
-from phantomdb.core.query.session import Session
+from phantomdb.core.query.sessions.session import Session
 
 FUNCTION = "CREATE OR REPLACE FUNCTION f(x integer) RETURNS integer LANGUAGE plpgsql AS $$ BEGIN {}; END $$"
 

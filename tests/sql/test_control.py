@@ -4,8 +4,8 @@ from __future__ import annotations
 import pytest
 
 import phantomdb
+from phantomdb.core.errors.statements import ForeignKeyViolation, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import ForeignKeyViolation, UniqueViolation
 from phantomdb.core.query.fast.control import Control
 
 

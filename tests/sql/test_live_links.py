@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.query.live import LiveResult
+from phantomdb.core.query.live.queries import LiveResult
 from phantomdb.core.query.planning import links
 
 SETUP = """

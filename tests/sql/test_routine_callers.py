@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.query.errors import CheckViolation, FeatureNotSupported, QueryError
+from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported, QueryError
 from phantomdb.core.tables import work
 
 NOTES = """

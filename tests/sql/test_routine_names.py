@@ -4,7 +4,7 @@ from __future__ import annotations
 import pytest
 
 import phantomdb
-from phantomdb.core.query.errors import AmbiguousColumn
+from phantomdb.core.errors.statements import AmbiguousColumn
 
 ACCOUNTS = "CREATE TABLE account (id int PRIMARY KEY, balance int); INSERT INTO account VALUES (1, 10), (2, 30)"
 

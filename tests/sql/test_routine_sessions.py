@@ -9,8 +9,8 @@ from threading import Event
 import pytest
 
 import phantomdb
-from phantomdb.core.query.errors import RaisedException, ReadOnlyTransaction, StatementTimeout
-from phantomdb.core.query.session_state import SessionState
+from phantomdb.core.errors.statements import RaisedException, ReadOnlyTransaction, StatementTimeout
+from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -44,7 +44,7 @@ def session() -> Iterator[Callable[..., SqlSession]]:
 @pytest.mark.parametrize("lock", ["PERFORM FROM show WHERE id = k FOR UPDATE", "PERFORM pg_advisory_xact_lock(k)"])
 def test_what_follows_a_lock_sees_the_previous_holder(session: Callable[[], SqlSession], lock: str, statement: str,
                                                       in_transaction: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    from phantomdb.core.query.session_services import SessionLocks
+    from phantomdb.core.query.sessions.services import SessionLocks
     first, second, is_asking = session(), session(), Event()
     first.execute(BOOKINGS.format(lock=lock))
     for each in (first, second):

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.query.errors import CheckViolation, DivisionByZero, NotNullViolation
-from phantomdb.core.query.session_methods import ProgramSession
+from phantomdb.core.errors.statements import CheckViolation, DivisionByZero, NotNullViolation
+from phantomdb.core.query.sessions.methods import ProgramSession
 
 
 @pytest.fixture(params=[40, 6000], ids=["fast", "general"])

@@ -8,7 +8,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.errors import ProgramLimitExceeded, QueryError, UndefinedColumn
+from phantomdb.core.errors.statements import ProgramLimitExceeded, QueryError, UndefinedColumn
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.query.errors import CheckViolation
+from phantomdb.core.errors.statements import CheckViolation
 
 SAMPLE = Path(__file__).parent.parent / "samples" / "routines-799e944.tar.xz"
 

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core import machine
+from phantomdb.core.backups.point_in_time import restore_as_of
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.options import STORED, Options
-from phantomdb.core.restore import restore_as_of
 from phantomdb.core.storage.repair import repair
+from phantomdb.core.support import machine
 
 MIB = 1 << 20
 NAMED = {"block_bytes": 1024, "compression": "none", "value_threshold_bytes": 100, "value_file_bytes": MIB,

@@ -27,7 +27,7 @@ from websockets.typing import Subprotocol
 import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.session import Session
+from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.roles import Role
 from phantomdb.protocol import flight_sql, frames
 from phantomdb.server import ServerOptions, application, keys

@@ -9,8 +9,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CardinalityViolation,
     CheckViolation,
     ForeignKeyViolation,
@@ -20,7 +19,8 @@ from phantomdb.core.query.errors import (
     TriggeredDataChange,
     UniqueViolation,
 )
-from phantomdb.core.query.session import Session
+from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.core.values import Interval
 from phantomdb.frontends.sql.frontend import SqlSession

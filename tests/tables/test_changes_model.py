@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.core.errors.statements import CardinalityViolation, IntegrityViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import CardinalityViolation, IntegrityViolation
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.frontends.sql.frontend import SqlSession
 

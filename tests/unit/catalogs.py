@@ -12,7 +12,7 @@ from phantomdb.core.catalog.objects import (
     StoredExpression,
     Table,
 )
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import (
     BOOL,
     INT,

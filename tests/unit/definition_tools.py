@@ -8,8 +8,8 @@ from typing import Any
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans.builder import Builder
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.statements import DefinitionBinder

@@ -3,10 +3,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.functions import registry
-from phantomdb.core.query.values import casts
-from phantomdb.core.values import INT, NULL, Type
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions import registry
+from phantomdb.core.values import INT, NULL, Type, casts
 
 
 def call(name: str, *arguments: Any) -> Any:

@@ -12,8 +12,8 @@ from typing import Any
 
 import pyarrow as pa
 
-from phantomdb.core.query import plan as p
-from phantomdb.core.query.functions import registry
+from phantomdb.core.functions import registry
+from phantomdb.core.plans import plan as p
 from phantomdb.core.query.vector import values as vector_values
 from phantomdb.core.query.vector.connections import Stream
 from phantomdb.core.query.vector.executor import VectorExecutor

@@ -16,8 +16,8 @@ from test_sql_queries import QUERIES
 
 import phantomdb
 from phantomdb.core.errors import LimitExceeded, PhantomError, RetryableConflict, SnapshotTooOld
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 
 SETUP = """

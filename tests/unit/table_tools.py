@@ -10,7 +10,7 @@ from phantomdb.core.catalog import constraints, definition
 from phantomdb.core.catalog.catalog import PUBLIC_ID, Catalog
 from phantomdb.core.catalog.objects import IndexColumn, StoredExpression, Table
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query.plan import Call, Column, Expression, Literal
+from phantomdb.core.plans.plan import Call, Column, Expression, Literal
 from phantomdb.core.tables import work
 from phantomdb.core.tables.rows import RowTransaction, TableStore
 from phantomdb.core.tables.statement import RowStatement

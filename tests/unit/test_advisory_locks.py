@@ -10,7 +10,7 @@ import pytest
 from sql_tools import sql_database
 
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query import errors as e
+from phantomdb.core.errors import statements as e
 from phantomdb.frontends.sql.frontend import SqlSession
 
 

@@ -14,8 +14,8 @@ from typer.testing import CliRunner
 
 import phantomdb
 from phantomdb.cli.app import app
+from phantomdb.core.backups.point_in_time import restore_as_of
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld
-from phantomdb.core.restore import restore_as_of
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 
 MEMORY_DISK = Path("/dev/shm")

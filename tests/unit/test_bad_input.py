@@ -16,7 +16,7 @@ from statements import STATEMENTS, Target, damaged, fuzz, tokens_of
 
 import phantomdb
 from phantomdb.core.errors import LimitExceeded, PhantomError
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CharacterNotInRepertoire,
     FeatureNotSupported,
     ProgramLimitExceeded,

@@ -4,7 +4,7 @@ from __future__ import annotations
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from phantomdb.core.bounded import Bounded
+from phantomdb.core.support.bounded import Bounded
 
 
 def test_the_oldest_entry_is_evicted() -> None:

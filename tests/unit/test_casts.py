@@ -10,10 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.values.casts import cast, output_text, read_bytes, to_text, type_of
-from phantomdb.core.query.values.json import read_json, write_json
+from phantomdb.core import context
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.values import (
     ANY,
     BIGINT,
@@ -40,6 +38,8 @@ from phantomdb.core.values import (
     decimal,
     varchar,
 )
+from phantomdb.core.values.casts import cast, output_text, read_bytes, to_text, type_of
+from phantomdb.core.values.json import read_json, write_json
 
 BERLIN = context.StatementContext(now=datetime.datetime(2024, 2, 29, 23, 30, tzinfo=datetime.UTC),
                                   timezone="Europe/Berlin")

@@ -39,8 +39,8 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache, fence_key, load, load_statistics, save, save_statistics
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import DuplicateTable, UndefinedSchema, UndefinedTable, WrongObjectType
+from phantomdb.core.errors.statements import DuplicateTable, UndefinedSchema, UndefinedTable, WrongObjectType
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, INT, TEXT
 
 Opener = Callable[..., phantomdb.Database]

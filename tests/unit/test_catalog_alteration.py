@@ -24,7 +24,7 @@ from phantomdb.core.catalog.work import (
     RewriteRows,
     ValidateNotNull,
 )
-from phantomdb.core.query import errors
+from phantomdb.core.errors import statements as errors
 from phantomdb.core.values import (
     ANY,
     INT,

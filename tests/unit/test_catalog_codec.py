@@ -23,8 +23,8 @@ from phantomdb.core.catalog import codec, objects
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import Column, Index, IndexColumn, StoredExpression, TableStatistics
 from phantomdb.core.errors import CorruptionError, InvalidArgument
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import StatementTooComplex
+from phantomdb.core.errors.statements import StatementTooComplex
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, INT, TEXT, Interval
 
 CLASSES = [kind for module in (objects, plan, values) for kind in vars(module).values()

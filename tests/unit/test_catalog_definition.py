@@ -32,7 +32,8 @@ from phantomdb.core.catalog.work import (
     ValidateCheck,
     ValidateForeignKey,
 )
-from phantomdb.core.query import errors, plan
+from phantomdb.core.errors import statements as errors
+from phantomdb.core.plans import plan
 from phantomdb.core.values import (
     ANY,
     BIGINT,

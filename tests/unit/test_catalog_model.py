@@ -24,8 +24,8 @@ from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.catalog.objects import IndexColumn, Table
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import QueryError
 from phantomdb.core.values import INT
 
 NAMES = ("a", "b", "c")

@@ -18,8 +18,8 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, counter_key
 from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.catalog.sequences import BLOCK, ROW_ID_BLOCK, SequenceStore
 from phantomdb.core.errors import CorruptionError
+from phantomdb.core.errors.statements import NumericValueOutOfRange, SequenceLimit, UndefinedTable
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import NumericValueOutOfRange, SequenceLimit, UndefinedTable
 
 Opener = Callable[..., phantomdb.Database]
 

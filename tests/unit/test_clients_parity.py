@@ -13,10 +13,10 @@ from phantomdb.client.key_values import RemoteKeyValue, RemoteSnapshot
 from phantomdb.client.streams import RemoteChangeStream, RemoteSubscription
 from phantomdb.core._ext.storage.keyspace import Snapshot
 from phantomdb.core.database import Database, KeyValue
-from phantomdb.core.hints import Elsewhere
-from phantomdb.core.query.live import LiveQuery
+from phantomdb.core.query.live.hub import ChangeStream as RowStream
+from phantomdb.core.query.live.queries import LiveQuery
 from phantomdb.core.storage.transactions import TransactionKeyValue
-from phantomdb.core.tables.live import ChangeStream as RowStream
+from phantomdb.core.support.hints import Elsewhere
 from phantomdb.core.transactions import Transaction
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import Cursor

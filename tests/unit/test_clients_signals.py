@@ -17,8 +17,8 @@ import phantomdb
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import ConnectionLost
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import DatetimeOutOfRange
 from phantomdb.protocol import curve
 from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.server.node.loop import NodeServer

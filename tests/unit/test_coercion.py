@@ -5,12 +5,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core.query.builder import type_of_value
-from phantomdb.core.query.errors import UndefinedFunction
-from phantomdb.core.query.functions import registry
-from phantomdb.core.query.values import coercion
-from phantomdb.core.query.values.casts import cast
-from phantomdb.core.query.values.coercion import Context, can_cast, common_type, distance, same_shape
+from phantomdb.core.errors.statements import UndefinedFunction
+from phantomdb.core.functions import registry
+from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.values import (
     ANY,
     BIGINT,
@@ -33,9 +30,12 @@ from phantomdb.core.values import (
     Type,
     array,
     char,
+    coercion,
     decimal,
     varchar,
 )
+from phantomdb.core.values.casts import cast
+from phantomdb.core.values.coercion import Context, can_cast, common_type, distance, same_shape
 
 I, A, E = Context
 ALL = [ANY, BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NUMERIC, REAL, SMALLINT, TEXT, TIME, TIMESTAMP,

@@ -23,10 +23,11 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.errors import DiskFull, FileMissing, RetryableConflict, StorageError
-from phantomdb.core.files import columnar_files, files
-from phantomdb.core.files import load as loading
-from phantomdb.core.files.runs import SortedRuns
-from phantomdb.core.query import errors as e
+from phantomdb.core.errors import statements as e
+from phantomdb.core.files import files
+from phantomdb.core.files.formats import columnar
+from phantomdb.core.files.loading import load as loading
+from phantomdb.core.files.loading.runs import SortedRuns
 
 
 @pytest.fixture
@@ -518,7 +519,7 @@ def test_a_parquet_file_is_not_read_into_memory_as_a_whole(tmp_path: Path, group
                            group_rows, use_dictionary=False)
     tracemalloc.start()                                      # Arrow reads a Python file into Python's bytes
     try:
-        count = sum(batch.row_count for batch in columnar_files.batches(str(path), "parquet", ["a"], True)[1])
+        count = sum(batch.row_count for batch in columnar.batches(str(path), "parquet", ["a"], True)[1])
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()

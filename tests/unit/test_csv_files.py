@@ -10,10 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from phantomdb.core._ext.text.csv_records import records_end
-from phantomdb.core.files import csv_files
-from phantomdb.core.files.batches import batches_of, header_of
+from phantomdb.core.errors.statements import BadFileFormat
 from phantomdb.core.files.files import FileFormat
-from phantomdb.core.query.errors import BadFileFormat
+from phantomdb.core.files.formats import csv as csv_files
+from phantomdb.core.files.formats.batches import batches_of, header_of
 
 FORM = FileFormat("csv", ",", "", has_header=True)
 CELLS = st.text(st.sampled_from('ab1",\r\n \té'), max_size=8)

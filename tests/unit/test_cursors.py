@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query import errors as e
+from phantomdb.core.errors import statements as e
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.utility import cursors
 

@@ -14,7 +14,7 @@ import pytest
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.query.errors import UniqueViolation
+from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.values import Interval
 
 

@@ -8,9 +8,9 @@ import pytest
 from pymongo.errors import ExecutionTimeout
 
 import phantomdb
+from phantomdb.core.errors.statements import StatementTimeout, StatementTooComplex
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import StatementTimeout, StatementTooComplex
-from phantomdb.core.query.functions import expressions
+from phantomdb.core.functions.text import expressions
 from phantomdb.frontends.document.collection import Collection
 
 

@@ -8,9 +8,9 @@ import pytest
 import phantomdb
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import Check, Column, Domain, Function, FunctionParameter, StoredExpression
+from phantomdb.core.errors.statements import CheckViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import CheckViolation
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, INT
 from phantomdb.frontends.document.errors import ConstraintFailure
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from phantomdb.core._ext.rows.row_expressions import Arithmetic, EvaluationContext
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CardinalityViolation,
     DivisionByZero,
     FeatureNotSupported,
@@ -18,9 +18,11 @@ from phantomdb.core.query.errors import (
     QueryError,
     StatementTooComplex,
 )
-from phantomdb.core.query.functions import registry
-from phantomdb.core.query.functions.registry import FunctionKind, Overload, Volatility
-from phantomdb.core.query.plan import (
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility
+from phantomdb.core.plans import evaluate
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.plan import (
     FALSE,
     TRUE,
     AggregateCall,
@@ -35,8 +37,6 @@ from phantomdb.core.query.plan import (
     SubqueryKind,
     Values,
 )
-from phantomdb.core.query.rows import evaluate
-from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.values import BOOL, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, char
 
 UNKNOWN = Literal(BOOL, None)

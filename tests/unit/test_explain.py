@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.query import errors as e
+from phantomdb.core.errors import statements as e
 
 
 @pytest.fixture

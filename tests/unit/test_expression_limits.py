@@ -6,15 +6,16 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.query import context
-from phantomdb.core.query.cancellation import Cancellation
-from phantomdb.core.query.errors import (
+from phantomdb.core import context
+from phantomdb.core.errors.statements import (
     InvalidRegularExpression,
     StatementCancelled,
     StatementTimeout,
     StatementTooComplex,
 )
-from phantomdb.core.query.functions import expressions, registry
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.text import expressions
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.values import TEXT
 
 # takes longer than the age of the world

@@ -14,8 +14,7 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CheckViolation,
     NotNullViolation,
     QueryError,
@@ -23,6 +22,7 @@ from phantomdb.core.query.errors import (
     TransactionAborted,
     UniqueViolation,
 )
+from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.fast.changes import SessionChange
 from phantomdb.core.query.fast.queries import FastQuery
 from phantomdb.core.query.fast.statements import FastChange

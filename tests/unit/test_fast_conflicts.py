@@ -10,8 +10,8 @@ from fast_tools import fill, opened, runs_of
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import UniqueViolation
 from phantomdb.core.query.fast import statements as fast_statements
 from phantomdb.frontends.sql.frontend import SqlSession
 

@@ -12,7 +12,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 from sql_tools import sql_database
 
-from phantomdb.core.tables.fields import MAX_DEPTH, MAX_FIELDS, Field, KnownFields, fields_of_collection, known_fields
+from phantomdb.core.query.planning.known_fields import (
+    MAX_DEPTH,
+    MAX_FIELDS,
+    Field,
+    KnownFields,
+    fields_of_collection,
+    known_fields,
+)
 from phantomdb.core.values import TEXT, Kind
 from phantomdb.frontends.sql.frontend import SqlSession
 

@@ -17,10 +17,10 @@ import pytest
 import xlsxwriter
 
 import phantomdb
+from phantomdb.core.errors.statements import AmbiguousFile, BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
 from phantomdb.core.files.column_names import names_of_columns
+from phantomdb.core.files.detection.source import Form, SourceFile, opened_source
 from phantomdb.core.files.importing import FileGuess
-from phantomdb.core.files.source import Form, SourceFile, opened_source
-from phantomdb.core.query.errors import AmbiguousFile, BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
 
 DAY = datetime.date(2024, 3, 5)
 

@@ -14,7 +14,7 @@ from phantomdb.core.errors import CorruptionError, FileAlreadyExists, FileMissin
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.maintenance import repair, verify
 from phantomdb.core.roles import Role
-from phantomdb.core.temporary import TemporaryFolder
+from phantomdb.core.support.temporary import TemporaryFolder
 from phantomdb.server import keys
 
 TEXT = "a week of work"
@@ -128,7 +128,7 @@ KILLED = """
 import os, signal, phantomdb
 from phantomdb.core.maintenance import repair, verify
 from phantomdb.core.roles import Role
-from phantomdb.core.temporary import TemporaryFolder
+from phantomdb.core.support.temporary import TemporaryFolder
 db = phantomdb.open({folder!r}, temporary_folder={temporary!r})
 kept = TemporaryFolder({temporary!r})
 open(os.path.join(kept.name, "spilled"), "w").write("x" * 1000)

@@ -7,8 +7,8 @@ import pytest
 from frontend_tools import installed
 from server_tools import served
 
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.frontends import frontend
-from phantomdb.core.query.errors import FeatureNotSupported
 from phantomdb.server.wires import wire_frontend
 
 COUNT = """

@@ -10,12 +10,12 @@ import duckdb
 import pyarrow as pa
 import pytest
 
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.functions import registry
-from phantomdb.core.query.functions.registry import FunctionKind
-from phantomdb.core.query.vector import arrow_values
+from phantomdb.core import context
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.registry import FunctionKind
 from phantomdb.core.query.vector import functions as vector_functions
+from phantomdb.core.query.vector.arrow import values as arrow_values
 from phantomdb.core.values import (
     BIGINT,
     BOOL,

@@ -9,13 +9,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     ArraySubscriptError,
     FeatureNotSupported,
     NullValueNotAllowed,
     QueryError,
 )
-from phantomdb.core.query.functions import registry
+from phantomdb.core.functions import registry
 from phantomdb.core.values import BOOL, DATE, DOUBLE, INT, NUMERIC, REAL, TEXT, Type, array, decimal
 
 INTS, TEXTS, GRID = array(INT), array(TEXT), array(array(INT))

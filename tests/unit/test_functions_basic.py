@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from function_calls import call, state_of
 
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import UndefinedObject
-from phantomdb.core.query.functions import registry
+from phantomdb.core import context
+from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.core.functions import registry
 from phantomdb.core.values import BIGINT, BOOL, INT, JSON, REAL, SMALLINT, TEXT, Interval, array, char, decimal
 
 D = Decimal

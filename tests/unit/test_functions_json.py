@@ -10,15 +10,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     ArraySubscriptError,
     InvalidParameterValue,
     InvalidTextRepresentation,
     NullValueNotAllowed,
     QueryError,
 )
-from phantomdb.core.query.functions import registry
-from phantomdb.core.query.values.json import read_json, write_json
+from phantomdb.core.functions import registry
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -40,6 +39,7 @@ from phantomdb.core.values import (
     array,
     decimal,
 )
+from phantomdb.core.values.json import read_json, write_json
 
 TEXTS = array(TEXT)
 

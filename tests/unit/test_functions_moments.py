@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import (
+from phantomdb.core import context
+from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
     DivisionByZero,
     FeatureNotSupported,
@@ -21,10 +21,8 @@ from phantomdb.core.query.errors import (
     QueryError,
     SyntaxFailure,
 )
-from phantomdb.core.query.functions import moments_arithmetic, registry, zones
-from phantomdb.core.query.values.casts import cast
-from phantomdb.core.query.values.intervals import read_interval
-from phantomdb.core.query.values.moments import read_date, read_time, read_timestamp, read_timestamptz
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.moments import arithmetic, zones
 from phantomdb.core.values import (
     DATE,
     DOUBLE,
@@ -39,6 +37,9 @@ from phantomdb.core.values import (
     Interval,
     Type,
 )
+from phantomdb.core.values.casts import cast
+from phantomdb.core.values.intervals import read_interval
+from phantomdb.core.values.moments import read_date, read_time, read_timestamp, read_timestamptz
 
 _READ = {DATE: read_date, TIME: read_time, TIMESTAMP: read_timestamp, TIMESTAMPTZ: read_timestamptz,
          INTERVAL: read_interval}
@@ -123,22 +124,22 @@ def test_a_day_is_a_day_of_the_session_zone() -> None:
 @given(st.datetimes(min_value=datetime(1, 2, 1), max_value=datetime(9999, 11, 1)), st.integers(-20, 20))
 def test_months_keep_the_day_or_end_the_month(moment: datetime, months: int) -> None:
     try:
-        moved = moments_arithmetic.add(moment, Interval(months))
+        moved = arithmetic.add(moment, Interval(months))
     except DatetimeOutOfRange:
         return
     assert (moved.year * 12 + moved.month) - (moment.year * 12 + moment.month) == months
     assert moved.day == moment.day or (moved.day < moment.day and (moved.date().toordinal() + 1) != 0
-                                       and moments_arithmetic.add_days(moved.date(), 1).day == 1)
+                                       and arithmetic.add_days(moved.date(), 1).day == 1)
     assert moved.time() == moment.time()
 
 
 @given(st.datetimes(), st.datetimes())
 def test_difference_and_age_lead_back(a: datetime, b: datetime) -> None:
-    assert moments_arithmetic.add(b, moments_arithmetic.difference(a, b)) == a
+    assert arithmetic.add(b, arithmetic.difference(a, b)) == a
     low, high = min(a, b), max(a, b)
-    age = moments_arithmetic.age(high, low)
+    age = arithmetic.age(high, low)
     assert age.months >= 0 and 0 <= age.days <= 30 and 0 <= age.microseconds < 86_400_000_000
-    assert moments_arithmetic.age(low, high) == moments_arithmetic.negate(age)
+    assert arithmetic.age(low, high) == arithmetic.negate(age)
 
 
 # ---- fields
@@ -312,7 +313,7 @@ def test_justify(name: str, span: str, expected: Interval) -> None:
 
 @given(st.builds(Interval, st.integers(-900, 900), st.integers(-900, 900), st.integers(-10**14, 10**14)))
 def test_justified_parts_have_one_sign(span: Interval) -> None:
-    months, days, microseconds = moments_arithmetic.justify_interval(span)
+    months, days, microseconds = arithmetic.justify_interval(span)
     assert len({part > 0 for part in (months, days, microseconds) if part}) <= 1
     assert abs(days) < 30 and abs(microseconds) < 86_400_000_000
     lengths = [(part.months * 30 + part.days) * 86_400_000_000 + part.microseconds

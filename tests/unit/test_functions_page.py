@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from phantomdb.core.query.functions import index, registry
+from phantomdb.core.functions import index, registry
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 
@@ -28,7 +28,7 @@ def test_page_names_all() -> None:
 DEFINED = """
 import json, sys
 from importlib import import_module
-from phantomdb.core.query.functions import index, registry
+from phantomdb.core.functions import index, registry
 
 found = {name: set() for name in index.NAMES}
 register = registry.register
@@ -37,20 +37,21 @@ def noted(overload):
     frame = sys._getframe(1)
     while frame.f_code.co_name != "<module>":
         frame = frame.f_back
-    found.setdefault(frame.f_globals["__name__"].rpartition(".")[2], set()).add(overload.name)
+    found.setdefault(frame.f_globals["__name__"].removeprefix("phantomdb.core."), set()).add(overload.name)
     return register(overload)
 
 registry.register = noted
 for module in sys.argv[1:]:
-    import_module("phantomdb.core.query.functions." + module)
+    import_module("phantomdb.core." + module)
 print(json.dumps({module: sorted(names) for module, names in found.items() if names}))
 """
 
 
 def test_index_names_what_each_module_defines() -> None:
-    """core/query/functions/index.py."""
-    folder = DOCS.parent / "core" / "query" / "functions"
-    modules = [*index.NAMES, *(path.stem for path in sorted(folder.glob("[a-z]*.py")) if path.stem != "registry")]
+    """core/functions/index.py."""
+    core = DOCS.parent / "core"
+    paths = sorted([*core.glob("functions/**/[a-z]*.py"), *core.glob("query/functions/[a-z]*.py")])
+    modules = [*index.NAMES, *(".".join(path.relative_to(core).with_suffix("").parts) for path in paths)]
     made = subprocess.run([sys.executable, "-c", DEFINED, *modules], capture_output=True, check=True).stdout
     assert json.loads(made) == {module: sorted(names) for module, names in index.NAMES.items()}
 
@@ -58,7 +59,7 @@ def test_index_names_what_each_module_defines() -> None:
 @pytest.mark.parametrize("first", ["->", "@>", "sha256", "regexp_match", "now", "md5"])
 def test_overloads_have_one_order(first: str) -> None:
     """Whichever function a process calls first."""
-    program = ("import sys; from phantomdb.core.query.functions import registry; registry.overloads(sys.argv[1]); "
+    program = ("import sys; from phantomdb.core.functions import registry; registry.overloads(sys.argv[1]); "
                "print([(overload.name, overload.arguments) for overload in registry.all_overloads()])")
     orders = {subprocess.run([sys.executable, "-c", program, name], capture_output=True, check=True).stdout
               for name in ("=", first)}

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import InvalidParameterValue, UndefinedFunction
-from phantomdb.core.query.functions import registry
+from phantomdb.core import context
+from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedFunction
+from phantomdb.core.functions import registry
 from phantomdb.core.values import (
     BIGINT,
     BOOL,

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 from graphql_tools import data_of, graphql_database
 
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 
 LISTS = {
     "where": "(where: {miles: {gt: 1000}}, orderBy: [{miles: DESC}], limit: 3) { id miles }",

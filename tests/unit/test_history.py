@@ -12,8 +12,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import DatabaseClosed, FeedLost, InvalidArgument, SnapshotTooOld
+from phantomdb.core.errors.statements import UndefinedTable
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import UndefinedTable
 from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.core.storage.timestamps import moment_of, timestamp_of
 

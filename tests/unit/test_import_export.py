@@ -22,7 +22,7 @@ from server_tools import shared_database
 import phantomdb
 from phantomdb import cli
 from phantomdb.cli.targets import opened
-from phantomdb.core.files.discovery import discover
+from phantomdb.core.files.detection.discovery import discover
 from phantomdb.core.files.values import Batch
 from phantomdb.core.values import Interval
 

@@ -9,10 +9,10 @@ import pytest
 from sql_tools import sql_database
 
 from phantomdb.core.catalog.codec import decode, encode
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import DatetimeOutOfRange
-from phantomdb.core.query.values.infinite import infinite
+from phantomdb.core.errors.statements import DatetimeOutOfRange
+from phantomdb.core.plans import plan
 from phantomdb.core.values import DATE
+from phantomdb.core.values.infinite import infinite
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.protocol.values import packed, unpacked
 

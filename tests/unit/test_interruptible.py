@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.query import interruptible
+from phantomdb.core.support import interruptible
 
 ENDLESS = ("SELECT count(*) FROM generate_series(1, 100000) a (n), generate_series(1, 100000) b (n), "
            "generate_series(1, 100000) c (n)")

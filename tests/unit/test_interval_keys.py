@@ -10,9 +10,9 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core._ext.values.key_tuple import KeyCodec
-from phantomdb.core.query.errors import UniqueViolation
-from phantomdb.core.query.values.ordering import MICROSECONDS_PER_DAY, equal_intervals, interval_key
+from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.values import Interval, Kind
+from phantomdb.core.values.ordering import MICROSECONDS_PER_DAY, equal_intervals, interval_key
 
 CODEC = KeyCodec([(int(Kind.INTERVAL), False, False)])
 INT32 = st.one_of(st.integers(-3, 3), st.integers(-1 << 31, (1 << 31) - 1))

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query import errors as e
-from phantomdb.core.query.functions import json_path
+from phantomdb.core.errors import statements as e
+from phantomdb.core.functions.json import paths
 from phantomdb.frontends.sql.frontend import SqlSession
 
 
@@ -55,7 +55,7 @@ def test_errors(sql: SqlSession, document: str, path: str, error: type[e.QueryEr
 
 
 def test_a_path_that_finds_too_much(sql: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(json_path, "MAX_WORK", 100_000)
+    monkeypatch.setattr(paths, "MAX_WORK", 100_000)
     with pytest.raises(e.StatementTooComplex):
         sql.execute("SELECT jsonb_path_query($1::jsonb, $2)", ["[" * 60 + "]" * 60, "$" + ".**" * 20]).fetchall()
 

@@ -13,8 +13,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import WritesStopped
+from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S
 from phantomdb.protocol import frames
 from phantomdb.protocol.link import Link

@@ -19,11 +19,11 @@ from waiting import until
 import phantomdb
 from phantomdb import aio
 from phantomdb.core.errors import DatabaseClosed, FeedLost
-from phantomdb.core.query import live as live_queries
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedTable, UniqueViolation
-from phantomdb.core.query.live import LiveQuery, LiveResult, LiveResults, difference
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedTable, UniqueViolation
+from phantomdb.core.query.live import hub as live
+from phantomdb.core.query.live import queries as live_queries
+from phantomdb.core.query.live.queries import LiveQuery, LiveResult, LiveResults, difference
 from phantomdb.core.query.planning.dependencies import dependencies_of
-from phantomdb.core.tables import live
 from phantomdb.frontends.sql.frontend import SqlSession
 
 QUERIES = {

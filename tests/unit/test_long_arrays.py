@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.query.functions import long_arrays
+from phantomdb.core.functions import long_arrays
 
 ITEMS: list[int | None] = [*range(100, 200), None, 150]
 ROWS = 3000

@@ -29,8 +29,7 @@ from plans import (
     window_call,
 )
 
-from phantomdb.core.query import plan as p
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CardinalityViolation,
     DivisionByZero,
     FeatureNotSupported,
@@ -38,6 +37,7 @@ from phantomdb.core.query.errors import (
     NumericValueOutOfRange,
     StatementTooComplex,
 )
+from phantomdb.core.plans import plan as p
 from phantomdb.core.query.vector.executor import VectorExecutor
 from phantomdb.core.values import (
     BIGINT,

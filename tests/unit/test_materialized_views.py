@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.query.errors import WrongObjectType
+from phantomdb.core.errors.statements import WrongObjectType
 
 
 def test_it_is_filled_by_its_query_alone(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.vector.arrow_results import ReceivedRows
+from phantomdb.core.query.vector.arrow.results import ReceivedRows
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.messagepack import Codec, Extension
 from phantomdb.protocol._ext.quick_answers import QuickAnswers

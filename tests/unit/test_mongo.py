@@ -40,8 +40,8 @@ from phantomdb.server.admission.client import Client, Origin
 from phantomdb.server.keys import FILE_NAME, KeyRing, add
 from phantomdb.server.node import gate
 from phantomdb.server.node.loop import NodeServer
+from phantomdb.server.node.mongo.node import WireNode
 from phantomdb.server.node.sending import UNREAD_BYTES
-from phantomdb.server.node.wire_node import WireNode
 from phantomdb.server.run import tls_context
 
 SERVERS: dict[str, NodeServer] = {}                          # by their addresses

@@ -7,7 +7,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.catalog import codec, newer
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported
 
 OLD = "CREATE TABLE t (id serial PRIMARY KEY, name text UNIQUE CHECK (name <> '')); CREATE VIEW v AS TABLE t"
 NEWER = ("CREATE ROLE member", "GRANT SELECT ON v TO PUBLIC", "ALTER TABLE t ENABLE ROW LEVEL SECURITY",

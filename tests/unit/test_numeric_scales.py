@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query.values.numbers import read_plain
+from phantomdb.core.values.numbers import read_plain
 from phantomdb.frontends.sql.frontend import SqlSession
 
 SETUP = """

@@ -11,8 +11,8 @@ from uuid import UUID
 import pytest
 
 from phantomdb.core._ext.values.key_tuple import KeyCodec
-from phantomdb.core.query.values.ordering import is_plain, sort_key
 from phantomdb.core.values import ANY, DOUBLE, INT, INTERVAL, JSON_NULL, TEXT, Interval, Kind, Type, array, char
+from phantomdb.core.values.ordering import is_plain, sort_key
 
 FIELDS = [
     JSON_NULL, 1, -5, 2.5, Decimal("2.5"), 0.1, Decimal("0.1"), 1e300, math.inf, -math.inf, math.nan, 0.0, -0.0,

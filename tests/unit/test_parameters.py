@@ -14,7 +14,7 @@ import pytest
 
 import phantomdb
 from phantomdb import dbapi
-from phantomdb.core.query.errors import DatetimeOutOfRange
+from phantomdb.core.errors.statements import DatetimeOutOfRange
 
 MOMENT = datetime.datetime(2024, 1, 2, 3, 4, 5, 123456)
 

@@ -13,11 +13,11 @@ from hypothesis import strategies as st
 from sql_tools import sql_database
 
 from phantomdb.core._ext.values.field_path import EQUAL, EXACT, NUMBER, FieldMismatch
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.session import Session
-from phantomdb.core.query.values.field_values import field_reader
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.values import ANY, BIGINT, BOOL, DOUBLE, JSON, NUMERIC, TEXT, TIMESTAMPTZ, UUID_TYPE, Type
+from phantomdb.core.values.field_values import field_reader
 
 NOW = datetime.datetime(2024, 5, 6, 7, 8, 9, tzinfo=datetime.UTC)
 VALUES = (st.none() | st.booleans() | st.integers(-1 << 63, (1 << 63) - 1) | st.integers(-9, 9)

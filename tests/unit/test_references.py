@@ -9,7 +9,7 @@ from sql_tools import sql_database
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.references import path_of, relations
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 
 TABLES = """

@@ -11,7 +11,7 @@ from pymongo import InsertOne
 from sql_tools import sql_database
 
 from phantomdb.core.database import Database
-from phantomdb.core.query.errors import InsufficientPrivilege
+from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.roles import Role
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.sql.frontend import SqlSession

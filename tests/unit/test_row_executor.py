@@ -12,9 +12,9 @@ import pytest
 import phantomdb
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
+from phantomdb.core.plans import plan
 from phantomdb.core.query.fast import prepared, statements
 from phantomdb.core.query.fast import queries as fast_queries
 from phantomdb.core.query.planning import figures
@@ -322,9 +322,9 @@ def test_changes_of_rows_that_a_query_finds(shop: SqlSession) -> None:
             sql.execute(text, given)                         # learned
         assert sql.execute(insert, (4,)).row_count == 10 and sql.execute(update, (100, 5)).row_count == 10
         assert sql.execute(delete, (6,)).row_count == 10 and sql.execute(delete, (6,)).row_count == 0
-        with pytest.raises(phantomdb.core.query.errors.CheckViolation):
+        with pytest.raises(phantomdb.core.errors.statements.CheckViolation):
             sql.execute(update, (5000, 7))
-        with pytest.raises(phantomdb.core.query.errors.UniqueViolation):
+        with pytest.raises(phantomdb.core.errors.statements.UniqueViolation):
             sql.execute(insert, (4,))
         assert sql.execute("SELECT count(*), sum(b) FROM t").fetchall() == [(80, sum(
             10 * b for b in (0, 1, 4, 7, 8, 9)) + 10 * 102 + 10 * 105)]

@@ -19,7 +19,7 @@ from phantomdb.core.catalog.objects import IndexColumn
 from phantomdb.core.catalog.storage import VERSION_BYTES
 from phantomdb.core.errors import CorruptionError, LimitExceeded, RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.plan import ROW_KEY
+from phantomdb.core.plans.plan import ROW_KEY
 from phantomdb.core.tables.indexes import fetch, scan_index
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction

@@ -8,7 +8,7 @@ from decimal import Decimal
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query.errors import InvalidParameterValue
+from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.frontends.sql.frontend import SqlSession
 
 SETUP = """

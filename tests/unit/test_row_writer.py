@@ -20,8 +20,8 @@ from phantomdb.core._ext.rows.writes import begin
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.core.errors import LimitExceeded, RetryableConflict, TransactionClosed
+from phantomdb.core.errors.statements import QueryError, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import QueryError, UniqueViolation
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.values import (
     BIGINT,

@@ -10,7 +10,7 @@ import pytest
 from server_tools import ITEMS, Client, served
 from waiting import until
 
-from phantomdb.core.query.functions import expressions
+from phantomdb.core.functions.text import expressions
 
 
 @pytest.fixture(scope="module")

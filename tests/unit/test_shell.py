@@ -32,7 +32,7 @@ from phantomdb.cli.shell_state import Leave
 from phantomdb.cli.statements import StatementScanner
 from phantomdb.cli.terminal import SqlCompleter, Terminal
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.errors import SyntaxFailure
+from phantomdb.core.errors.statements import SyntaxFailure
 from phantomdb.core.values import INT, TEXT
 
 SETUP = """

@@ -13,7 +13,7 @@ import pytest
 import phantomdb
 import phantomdb.dbapi
 from phantomdb.core._ext.rows.arrow_reader import ArrowReader
-from phantomdb.core.query.errors import NumericTooWide, StatementCancelled, StatementTimeout
+from phantomdb.core.errors.statements import NumericTooWide, StatementCancelled, StatementTimeout
 from phantomdb.core.query.vector import table_reading
 from phantomdb.core.query.vector.connections import Stream
 from phantomdb.core.query.vector.sources import TransactionSource

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query.errors import NumericTooWide, NumericValueOutOfRange, SyntaxFailure
+from phantomdb.core.errors.statements import NumericTooWide, NumericValueOutOfRange, SyntaxFailure
 from phantomdb.frontends.sql.frontend import SqlSession
 
 

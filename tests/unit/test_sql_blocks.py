@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query.errors import FeatureNotSupported, ProgramLimitExceeded
+from phantomdb.core.errors.statements import FeatureNotSupported, ProgramLimitExceeded
 from phantomdb.frontends.sql.frontend import SqlSession
 
 

@@ -10,7 +10,7 @@ import pytest
 from sql_tools import sql_database
 
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DependentObjects,
     InvalidTextRepresentation,
     InvalidTransactionState,

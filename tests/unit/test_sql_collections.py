@@ -9,7 +9,7 @@ import pytest
 from bson import ObjectId
 from sql_tools import sql_database
 
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 
 PEOPLE = """

@@ -14,8 +14,8 @@ from phantomdb.core.catalog.work import (
     ValidateForeignKey,
     ValidateNotNull,
 )
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans import plan
 from phantomdb.core.values import ANY, BIGINT, INT, JSON, SMALLINT, TEXT, TIMESTAMPTZ, array, decimal, varchar
 from phantomdb.frontends.sql.definitions.steps import Clear, Restart
 from phantomdb.frontends.sql.frontend import SqlSession

@@ -12,8 +12,8 @@ from sql_tools import sql_database
 import phantomdb
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import Column
+from phantomdb.core.errors import statements as e
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query import errors as e
 from phantomdb.core.values import Enumeration, enumerated
 from phantomdb.frontends.sql.frontend import SqlSession
 

@@ -9,7 +9,7 @@ import pytest
 from sql_tools import sql_database
 
 from phantomdb.core._ext.text import sql_text
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 
 SETUP = """

@@ -10,7 +10,7 @@ from uuid import UUID
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 
 DAY = datetime.date(2024, 1, 1)

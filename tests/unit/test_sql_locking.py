@@ -11,7 +11,7 @@ from sql_tools import sql_database
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query import errors as e
+from phantomdb.core.errors import statements as e
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.frontends.sql.frontend import SqlSession
 

@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query.errors import FeatureNotSupported, NumericTooWide, NumericValueOutOfRange, QueryError
+from phantomdb.core.errors.statements import FeatureNotSupported, NumericTooWide, NumericValueOutOfRange, QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 
 NAN, INFINITY = Decimal("NaN"), Decimal("Infinity")

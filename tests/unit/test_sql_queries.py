@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.query.planning import optimizer
 from phantomdb.core.query.rows import executor
 from phantomdb.frontends.sql.frontend import SqlSession

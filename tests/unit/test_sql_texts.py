@@ -7,7 +7,7 @@ import pytest
 from sql_tools import sql_database
 
 import phantomdb
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 
 

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.core.errors import statements as e
 from phantomdb.core.frontends import frontend
-from phantomdb.core.query import errors as e
 from phantomdb.frontends.sql.frontend import SqlSession
 
 

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query import errors as e
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors import statements as e
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 
 SETUP = """

@@ -8,7 +8,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.catalog.objects import Table, TableStatistics
-from phantomdb.core.query import errors as e
+from phantomdb.core.errors import statements as e
 from phantomdb.core.query.planning import figures, statistics
 
 

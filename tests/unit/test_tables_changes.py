@@ -10,7 +10,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import FeedLost
-from phantomdb.core.query.errors import UndefinedTable
+from phantomdb.core.errors.statements import UndefinedTable
 
 
 @pytest.fixture

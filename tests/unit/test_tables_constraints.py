@@ -12,7 +12,7 @@ import phantomdb
 from phantomdb.core.catalog.constraints import SELF, ForeignKeyDefinition, KeyDefinition
 from phantomdb.core.catalog.objects import Action
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query.errors import ForeignKeyViolation, NotNullViolation, UniqueViolation
+from phantomdb.core.errors.statements import ForeignKeyViolation, NotNullViolation, UniqueViolation
 from phantomdb.core.tables.indexes import find
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.values import DOUBLE, INT, NUMERIC, TEXT

@@ -12,8 +12,8 @@ import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.errors import RetryableConflict, SnapshotTooOld
+from phantomdb.core.errors.statements import UndefinedColumn, UndefinedTable
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.errors import UndefinedColumn, UndefinedTable
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from table_tools import House
 import phantomdb
 from phantomdb.core.catalog.constraints import CheckDefinition, KeyDefinition
 from phantomdb.core.catalog.objects import Column, Index, IndexColumn, Table
-from phantomdb.core.query.errors import ProgramLimitExceeded, QueryError, UniqueViolation
+from phantomdb.core.errors.statements import ProgramLimitExceeded, QueryError, UniqueViolation
 from phantomdb.core.tables.index_layout import OrderedKeys, after, value_at
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.layout_cache import LayoutCache

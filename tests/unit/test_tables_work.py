@@ -15,7 +15,7 @@ from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefiniti
 from phantomdb.core.catalog.keys import id_range
 from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query.errors import CheckViolation, ForeignKeyViolation, NotNullViolation, UniqueViolation
+from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, NotNullViolation, UniqueViolation
 from phantomdb.core.tables import work
 from phantomdb.core.values import BIGINT, BOOL, INT, TIMESTAMPTZ
 

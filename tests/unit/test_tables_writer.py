@@ -12,7 +12,7 @@ from phantomdb.core.catalog.constraints import CheckDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import SequenceDefinition
 from phantomdb.core.catalog.objects import IndexColumn
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.query.errors import CheckViolation, NotNullViolation, UniqueViolation
+from phantomdb.core.errors.statements import CheckViolation, NotNullViolation, UniqueViolation
 from phantomdb.core.tables.indexes import fetch, find, scan_index
 from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, JSON, NUMERIC, TEXT, TIMESTAMPTZ, array, char, decimal

@@ -13,7 +13,7 @@ from waiting import until
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, UPKEEP, after
-from phantomdb.core.query import errors as e
+from phantomdb.core.errors import statements as e
 from phantomdb.core.roles import Role
 
 

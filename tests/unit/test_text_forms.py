@@ -12,10 +12,10 @@ from sql_tools import sql_database
 import phantomdb
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import Column
-from phantomdb.core.query.errors import InvalidTextRepresentation, UndefinedFunction
-from phantomdb.core.query.values.addresses import address_key, address_of_key
-from phantomdb.core.query.values.forms import clock_key, clock_of_key
+from phantomdb.core.errors.statements import InvalidTextRepresentation, UndefinedFunction
 from phantomdb.core.values import BIT, TIMETZ, Kind, Type
+from phantomdb.core.values.addresses import address_key, address_of_key
+from phantomdb.core.values.forms import clock_key, clock_of_key
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.protocol.types import type_of_wire, type_to_wire
 

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from sql_tools import sql_database
 
-from phantomdb.core.query import errors as e
-from phantomdb.core.query.values.time_zones import abbreviations, names, zone_named
+from phantomdb.core.errors import statements as e
+from phantomdb.core.values.time_zones import abbreviations, names, zone_named
 from phantomdb.frontends.sql.frontend import SqlSession
 
 

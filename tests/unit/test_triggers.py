@@ -8,9 +8,9 @@ import pytest
 import phantomdb
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import StoredExpression, Trigger, TriggerStep
+from phantomdb.core.errors.statements import QueryError, RaisedException, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import QueryError, RaisedException, UniqueViolation
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, INT
 
 FUNCTION = "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {} END $$"

@@ -31,12 +31,10 @@ from plans import (
 )
 
 import phantomdb
+from phantomdb.core import context
 from phantomdb.core._ext.values.document import encode
 from phantomdb.core.errors import DatabaseClosed
-from phantomdb.core.query import context
-from phantomdb.core.query import plan as p
-from phantomdb.core.query.cancellation import Cancellation
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DivisionByZero,
     OutOfQueryMemory,
     QueryError,
@@ -44,10 +42,12 @@ from phantomdb.core.query.errors import (
     StatementTimeout,
     UndefinedTable,
 )
+from phantomdb.core.plans import plan as p
 from phantomdb.core.query.vector import connections
 from phantomdb.core.query.vector.connections import Stream, _slot_class
 from phantomdb.core.query.vector.executor import VectorExecutor
 from phantomdb.core.query.vector.results import VectorResult
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.values import (
     ANY,
     BIGINT,

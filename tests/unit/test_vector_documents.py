@@ -13,12 +13,12 @@ from hypothesis import strategies as st
 from sql_tools import sql_database
 
 from phantomdb.core._ext.values.document import encode
-from phantomdb.core.query.errors import FeatureNotSupported
-from phantomdb.core.query.functions import registry
-from phantomdb.core.query.values.order_bytes import any_bytes, json_bytes, order_bytes
-from phantomdb.core.query.values.ordering import any_key, json_key, sort_key
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.functions import registry
 from phantomdb.core.query.vector.documents import on_bytes
 from phantomdb.core.values import JSON, JSON_NULL, TEXT, Interval, array
+from phantomdb.core.values.order_bytes import any_bytes, json_bytes, order_bytes
+from phantomdb.core.values.ordering import any_key, json_key, sort_key
 from phantomdb.frontends.sql.frontend import SqlSession
 
 NUMBERS = st.integers(-10**20, 10**20) | st.decimals(-1000, 1000, places=3) | st.sampled_from(

@@ -10,10 +10,10 @@ from typing import Any
 import duckdb
 import pytest
 
+from phantomdb.core import context
+from phantomdb.core.context import StatementContext
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query import context
-from phantomdb.core.query.context import StatementContext
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CardinalityViolation,
     DivisionByZero,
     FeatureNotSupported,
@@ -22,8 +22,8 @@ from phantomdb.core.query.errors import (
     NumericValueOutOfRange,
     StringTooLong,
 )
-from phantomdb.core.query.functions import registry
-from phantomdb.core.query.functions.forms import once
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.forms import once
 from phantomdb.core.query.vector import functions as vector_functions
 from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunctions, translate
 from phantomdb.core.values import BOOL, DOUBLE, INT, NUMERIC, SMALLINT, TEXT, TIMESTAMPTZ, Type, decimal, varchar

@@ -8,12 +8,12 @@ from definition_tools import Sql
 from sql_tools import sql_database
 
 import phantomdb
+from phantomdb.core import context
 from phantomdb.core.catalog import system
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.types import TYPES, format_type, oid_of_name, type_modifier, type_oid
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import QueryError, UndefinedColumn, UndefinedTable
-from phantomdb.core.query.functions.registry import resolve
+from phantomdb.core.errors.statements import QueryError, UndefinedColumn, UndefinedTable
+from phantomdb.core.functions.registry import resolve
 from phantomdb.core.values import (
     ANY,
     BIGINT,
@@ -303,7 +303,7 @@ def test_rights(sql: Sql) -> None:
 
 
 def test_sequences_by_id_and_by_name() -> None:
-    from phantomdb.core.query.functions.registry import Resolved
+    from phantomdb.core.functions.registry import Resolved
 
     def first(*types: Any, untyped: list[bool]) -> Resolved:
         return resolve("setval", types, untyped=untyped)

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core.query.errors import OutOfQueryMemory
+from phantomdb.core.errors.statements import OutOfQueryMemory
 from phantomdb.core.query.workspace import PARTS, SpillPartitions, Workspace
 
 ITEMS = st.lists(st.tuples(st.integers(0, 3), st.binary(max_size=9)))

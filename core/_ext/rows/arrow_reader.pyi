@@ -16,7 +16,7 @@ FROM_IDENTITY: Final[int]
 class ArrowColumn:
     """An output column. `source`: FROM_KEY or FROM_RECORD, at `position` of that codec, or FROM_ROW_KEY, the key after
     its prefix as binary, or FROM_IDENTITY, the high (`position` 0) or low half of a number that stands for that key.
-    `kind`: core/values.py Kind, with `bits` for int (16, 32, 64) and float (32, 64), `precision`
+    `kind`: core/values Kind, with `bits` for int (16, 32, 64) and float (32, 64), `precision`
     (1 to 38) and `scale` for decimal, `element` for array. `default`: the value of rows that were written without the
     column. `path`: the column is this field of the document at `position`. InvalidArgument: there is no such column."""
 

@@ -4,7 +4,7 @@ from typing import Any, Self, TypeVar
 
 from phantomdb.core.database import Database
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.session import Session
+from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.values import Type
 from phantomdb.dbapi.repetition import History
 

@@ -5,15 +5,15 @@ from typing import Any
 
 from phantomdb.core._ext.rows.writes import LoneChanges
 from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core.activity.advisory_locks import AdvisoryHolder
 from phantomdb.core.activity.backends import Backend
-from phantomdb.core.advisory_locks import AdvisoryHolder
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.work import BuildIndex
-from phantomdb.core.query.context import Configuration
+from phantomdb.core.context import Configuration
 from phantomdb.core.query.engine import QueryEngine
-from phantomdb.core.query.session import Savepoint
-from phantomdb.core.query.session_state import Commits, Cursor, ExecutorName, SessionSettings, SessionState
+from phantomdb.core.query.sessions.session import Savepoint
+from phantomdb.core.query.sessions.state import Commits, Cursor, ExecutorName, SessionSettings, SessionState
 from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.tables.layout_cache import LayoutCache

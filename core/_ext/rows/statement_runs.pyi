@@ -9,8 +9,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.fast.prepared import PreparedQuery
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.session import Session
-from phantomdb.core.query.session_state import SessionState
+from phantomdb.core.query.sessions.session import Session
+from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import Type
 

@@ -5,7 +5,7 @@ from typing import Self
 from typing_extensions import Buffer
 
 class KeyCodec:
-    """Keys of columns, each (kind, is_descending, nulls_first); kinds as in core/values.py Kind, BOOL .. ANY."""
+    """Keys of columns, each (kind, is_descending, nulls_first); kinds as in core/values Kind, BOOL .. ANY."""
 
     def __new__(cls, columns: Sequence[tuple[int, bool, bool]]) -> Self: ...
     @property

@@ -6,7 +6,7 @@ def register_values(interval_class: type[tuple[int, int, int]], json_null: objec
                     infinite: Callable[[bool, bool, int], object]) -> None:
     """Registers the class of intervals, a named tuple of months, days and microseconds; the object that stands for
     JSON's null, since None is NULL; and the constructor of infinite dates and timestamps
-    (core/query/values/infinite.py)."""
+    (core/values/infinite.py)."""
 
 def register_document_loader(loader: Callable[[], None]) -> None:
     """Registers a function that imports the module which calls register_document_classes."""

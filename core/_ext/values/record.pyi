@@ -5,7 +5,7 @@ from typing import Self
 from typing_extensions import Buffer
 
 class RecordCodec:
-    """Rows of columns of these kinds (core/values.py Kind, BOOL .. ANY)."""
+    """Rows of columns of these kinds (core/values Kind, BOOL .. ANY)."""
 
     def __new__(cls, kinds: Sequence[int]) -> Self: ...
     @property

@@ -13,12 +13,12 @@ from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Bound, Partitioning
 from phantomdb.core.catalog.partitions import tree
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import InvalidObjectDefinition
-from phantomdb.core.query.rows.evaluate import compile_expression
-from phantomdb.core.query.values.ordering import compared_by
+from phantomdb.core.errors.statements import InvalidObjectDefinition
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.values import BIGINT, BOOL
+from phantomdb.core.values.ordering import compared_by
 
 DEFAULT = Bound()
 MINVALUE, MAXVALUE = "MINVALUE", "MAXVALUE"

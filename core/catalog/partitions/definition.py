@@ -39,15 +39,15 @@ from phantomdb.core.catalog.work import (
     ValidateForeignKey,
     ValidateNotNull,
 )
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     FeatureNotSupported,
     InvalidDefinition,
     InvalidObjectDefinition,
     WrongObjectType,
 )
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.query.planning.rewrite import transform
 
 # -------------------------------------------------------------------- keeping all in step

@@ -24,7 +24,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.partitions.tree import ancestors, root_of
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.core.values import BOOL, TEXT
 

@@ -23,7 +23,7 @@ from phantomdb.core.catalog.system.information_schema import named, yes
 from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, HashedOids, hashed_oid, oid
 from phantomdb.core.catalog.system.ownership import acl_items, current_rights, role_oids
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
-from phantomdb.core.query.context import current
+from phantomdb.core.context import current
 from phantomdb.core.roles import PUBLIC, Role
 
 _COMMANDS = {"all": "*", "select": "r", "insert": "a", "update": "w", "delete": "d"}

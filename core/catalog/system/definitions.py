@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import (
     Action,
@@ -23,8 +24,8 @@ from phantomdb.core.catalog.partitions.tree import partition_of
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.expressions import expression_text, next_value_text, string_text, value_text
 from phantomdb.core.catalog.system.objects import Constraint, has_default
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Interval
 
 

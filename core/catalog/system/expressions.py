@@ -11,16 +11,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.objects import OLD, VALUE_ID, Domain, Function, StoredExpression, Table
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.extensions import EXTENSION_OF
 from phantomdb.core.catalog.system.types import type_oid
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.functions.quoting import quote_ident
-from phantomdb.core.query.values.casts import to_text
+from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.plans import plan
 from phantomdb.core.values import DOUBLE, INT, OBJECT_NAMES, TEXT, Kind, Type, array
+from phantomdb.core.values.casts import to_text
 
 _OPERATORS = {"like": "~~", "ilike": "~~*", "not like": "!~~", "not ilike": "!~~*", "negate": "-"}
 _TESTS = {"is null", "is not null", "is true", "is not true", "is false", "is not false", "is unknown",

@@ -12,7 +12,7 @@ from phantomdb.core.catalog.system.information_schema import named, yes
 from phantomdb.core.catalog.system.objects import Constraint
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
-from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.functions.text.quoting import quote_ident
 
 _KINDS = {"p": "PRIMARY KEY", "u": "UNIQUE", "c": "CHECK", "f": "FOREIGN KEY"}
 _CONSTRAINT = "constraint_catalog name, constraint_schema name, constraint_name name"

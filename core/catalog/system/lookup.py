@@ -3,6 +3,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import (
     CatalogObject,
@@ -24,9 +25,8 @@ from phantomdb.core.catalog.system.types import (
     type_modifier,
     type_oid,
 )
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedSchema, UndefinedTable
-from phantomdb.core.query.functions.quoting import parse_ident, quote_ident
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, UndefinedSchema, UndefinedTable
+from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.values import Type
 
 

@@ -9,7 +9,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import CatalogObject, Grant, Schema, Securable, Table, View
 from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, hashed_oid, oid
 from phantomdb.core.catalog.system.table import VirtualContext
-from phantomdb.core.query.context import current
+from phantomdb.core.context import current
 from phantomdb.core.roles import BUILT_IN, PUBLIC, Role
 
 

@@ -15,7 +15,7 @@ from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
 from phantomdb.core.catalog.system.pg_database import installed
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import UserType
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Composite, Enumeration
 
 Address = tuple[int, int, int]           # system table, oid, column

@@ -30,7 +30,7 @@ from phantomdb.core.catalog.system.ownership import acl_of, owned
 from phantomdb.core.catalog.system.pg_types import alignment_of, collation_of, storage_of
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import ANY_OID, TYPES, TypeRow, type_modifier, type_row
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import ANY, BIGINT, BOOL, TEXT, Composite, Type
 
 _ACTIONS = {Action.NO_ACTION: "a", Action.RESTRICT: "r", Action.CASCADE: "c", Action.SET_NULL: "n",

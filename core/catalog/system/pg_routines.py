@@ -12,7 +12,7 @@ from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import owned
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import type_oid
-from phantomdb.core.query.functions.registry import FunctionKind
+from phantomdb.core.functions.registry import FunctionKind
 
 
 @table("pg_catalog.pg_proc", """oid oid, proname name, pronamespace oid=11, proowner oid=10, prolang oid=12,

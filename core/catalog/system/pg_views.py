@@ -12,9 +12,8 @@ from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.pg_relations import has_triggers
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
-from phantomdb.core.query.context import current
-from phantomdb.core.query.values import time_zones
-from phantomdb.core.values import Interval, Kind, Type
+from phantomdb.core.context import current
+from phantomdb.core.values import Interval, Kind, Type, time_zones
 
 
 @table("pg_catalog.pg_tables", """schemaname name, tablename name, tableowner name, tablespace name, hasindexes bool,

@@ -19,8 +19,8 @@ from phantomdb.core.catalog.system.types import (
     conversion_function,
     type_oid,
 )
-from phantomdb.core.query.functions.quoting import quote_ident
-from phantomdb.core.query.functions.registry import Overload, all_overloads
+from phantomdb.core.functions.registry import Overload, all_overloads
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.values import Type
 
 MODES = {"i": "IN", "o": "OUT", "b": "INOUT", "v": "VARIADIC", "t": "OUT"}

@@ -6,8 +6,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Column, IndexColumn, Table
 from phantomdb.core.catalog.system import definitions
 from phantomdb.core.catalog.system.expressions import next_value_text
-from phantomdb.core.pattern import pattern
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
+from phantomdb.core.support.pattern import pattern
 
 _NEXTVAL = pattern(r"^(nextval\('[^']+')\)$")
 

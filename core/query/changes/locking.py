@@ -19,17 +19,17 @@ from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import LockNotAvailable
+from phantomdb.core.errors.statements import LockNotAvailable
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.result import Result, result_of
-from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables.rows import RowTransaction, cover_validated
 from phantomdb.core.values import BIGINT
 
 if TYPE_CHECKING:
     from phantomdb.core.query.query_executor import QueryExecutor
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
 
 LEAST_LOOK = 8                           # rows to read at least, since others may have locked some
 MAX_LOOKS = 20                           # searches, if the rows keep changing while their locks are taken

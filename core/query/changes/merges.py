@@ -8,7 +8,7 @@ from phantomdb.core._ext.rows.row_changes import require_unchanged, set_checks
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
-from phantomdb.core.query.errors import CardinalityViolation
+from phantomdb.core.errors.statements import CardinalityViolation
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation

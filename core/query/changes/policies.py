@@ -5,11 +5,11 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import InsufficientPrivilege
-from phantomdb.core.query.planning.facts import SUBQUERY, facts
+from phantomdb.core.errors.statements import InsufficientPrivilege
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import SUBQUERY, facts
 from phantomdb.core.query.planning.rewrite import transform
-from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.values import BOOL
 
 Row = Sequence[Any]

@@ -22,11 +22,11 @@ from phantomdb.core._ext.rows.row_expressions import (
     RowExpression,
     computed_rows,
 )
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.query.planning.rewrite import references, substitute
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.tables.rows import DEFAULT
 
 if TYPE_CHECKING:

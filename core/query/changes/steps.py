@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import CardinalityViolation
+from phantomdb.core.errors.statements import CardinalityViolation
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import transform, walk
 from phantomdb.core.query.result import Result
 

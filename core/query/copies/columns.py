@@ -12,7 +12,7 @@ from phantomdb.core._ext.rows.arrow_reader import FROM_IDENTITY, ArrowColumn, Ar
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.keys import ID_BYTES
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BYTES, Kind, Type
 
 if TYPE_CHECKING:

@@ -26,9 +26,9 @@ from phantomdb.core.query.copies.columns import ColumnKey, key_of
 from phantomdb.core.query.copies.copy import ColumnCopy
 
 if TYPE_CHECKING:
+    from phantomdb.core.plans.plan import Source
     from phantomdb.core.query.copies.host import Host
     from phantomdb.core.query.copies.making import Making
-    from phantomdb.core.query.plan import Source
     from phantomdb.core.query.vector.connections import DuckConnection
 
 FEWEST_ROWS = 2000                   # smaller tables are read from their rows in less time than a statement takes

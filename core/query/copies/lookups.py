@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core._ext.rows.own_keys import own_keys
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
-from phantomdb.core.query import plan
+from phantomdb.core.errors.statements import NumericTooWide
+from phantomdb.core.plans import plan
 from phantomdb.core.query.copies.columns import ColumnKey, ColumnReader, CopiedColumn, Unfit, key_of
 from phantomdb.core.query.copies.copy import ColumnCopy, LookupColumn
-from phantomdb.core.query.errors import NumericTooWide
 from phantomdb.core.query.vector.table_reading import EAGER_BYTES
 from phantomdb.core.query.vector.values import to_arrow
 from phantomdb.core.values import Type

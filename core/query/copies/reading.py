@@ -27,7 +27,7 @@ from phantomdb.core.query.vector.table_reading import expired_keys
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core.query import plan
+    from phantomdb.core.plans import plan
     from phantomdb.core.query.copies.copy import ColumnCopy
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.rows import RowTransaction

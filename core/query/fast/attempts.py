@@ -13,19 +13,19 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.rows.session_fields import AttemptFields
-from phantomdb.core.query import plan
-from phantomdb.core.query.functions.registry import Volatility, volatility_of
-from phantomdb.core.query.planning.facts import ELSEWHERE, ROUTINE, VOLATILE, facts
+from phantomdb.core.functions.registry import Volatility, volatility_of
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import ELSEWHERE, ROUTINE, VOLATILE, facts
 from phantomdb.core.query.planning.rewrite import walk
-from phantomdb.core.query.values.time_zones import zone_named
+from phantomdb.core.values.time_zones import zone_named
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table, Trigger
-    from phantomdb.core.query.context import Configuration
-    from phantomdb.core.query.session_routines import CallingSession
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.context import Configuration
+    from phantomdb.core.query.sessions.routines import CallingSession
+    from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.values import Type

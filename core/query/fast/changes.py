@@ -14,17 +14,17 @@ from phantomdb.core._ext.rows.row_changes import RowChange
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, ParameterTypes, RowExpression
 from phantomdb.core._ext.rows.statement_runs import KeyChange, KeyQuery, ScanChange, ValuesChange
 from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.query import plan
+from phantomdb.core.errors.statements import CharacterNotInRepertoire, StatementTooComplex
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import CONTEXT, PARAMETER, SUBQUERY, facts
 from phantomdb.core.query.changes.programs import ChangeProgram, over_row
-from phantomdb.core.query.errors import CharacterNotInRepertoire, StatementTooComplex
 from phantomdb.core.query.fast.attempts import Attempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.parts import PLAIN_MOMENTS, NotFast, Preparer, simple_scan_of
 from phantomdb.core.query.fast.prepared import MOST_PASSED
 from phantomdb.core.query.fast.statements import FastChange, FastStatement, Parameters, values_of
-from phantomdb.core.query.planning.facts import CONTEXT, PARAMETER, SUBQUERY, facts
 from phantomdb.core.query.rows.executor import MOST_COST
-from phantomdb.core.query.session import Session, StalePlan
+from phantomdb.core.query.sessions.session import Session, StalePlan
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.rules import takes_values
 from phantomdb.core.values import Kind
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
     from phantomdb.core.query.result import Result
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
 
 
 def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog) -> FastStatement | None:

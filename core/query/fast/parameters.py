@@ -12,12 +12,12 @@ from collections.abc import Callable
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core._ext.values.document import encode
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import type_of_value
-from phantomdb.core.query.planning.facts import PARAMETER, facts
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import type_of_value
+from phantomdb.core.plans.facts import PARAMETER, facts
 from phantomdb.core.query.planning.rewrite import walk
-from phantomdb.core.query.values.parameters import bound_value, own_value
 from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type, array, class_of
+from phantomdb.core.values.parameters import bound_value, own_value
 
 Taker = Callable[[object], object]       # a parameter -> its value in the plan; None: it has another type
 Rule = tuple[type | None, bool, int, bool | None, Taker | None]              # see ParameterTypes

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.query.fast.statements import Operand
 from phantomdb.core.query.planning.access import Access, choose
 from phantomdb.core.query.planning.access_terms import MIRRORED
 from phantomdb.core.query.planning.optimizer import conjuncts
-from phantomdb.core.query.rows.evaluate import is_immutable_cast
-from phantomdb.core.query.values.casts import caster
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.values import BIGINT, Kind, Type
+from phantomdb.core.values.casts import caster
 
 if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans import plan
 from phantomdb.core.query.fast import queries
 from phantomdb.core.query.planning.rewrite import walk
 

@@ -15,13 +15,13 @@ from collections.abc import Callable, Hashable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.plan_runs import PreparedRun
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.query import plan
-from phantomdb.core.query.planning.facts import RECORD, facts
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import RECORD, facts
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.rows import executor
 from phantomdb.core.query.rows.executor import RowPlan
+from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore

@@ -8,19 +8,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, cast
 
+from phantomdb.core import context
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core._ext.rows.statement_runs import QueryRun
-from phantomdb.core.query import context, plan
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import CONTEXT, ROUTINE, VOLATILE, facts
 from phantomdb.core.query.fast.attempts import Attempt, QueryAttempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.statements import FastStatement, Parameters
-from phantomdb.core.query.planning.facts import CONTEXT, ROUTINE, VOLATILE, facts
 from phantomdb.core.query.planning.rewrite import walk
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQuery
     from phantomdb.core.query.result import Result
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
 
 
 def prepare(prepared: PreparedQuery, tag: str) -> FastStatement | None:

@@ -19,6 +19,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core import context
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.statement_runs import ChangeRun, KeyRead, QueryRun, ReadRun, StatementRun, set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
@@ -26,13 +27,13 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query import context, plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
 

@@ -1,1 +1,1 @@
-"""Functions and operators by subject; registry.py finds the one that a call means."""
+"""The functions that read the catalog or the session. All others are in core/functions."""

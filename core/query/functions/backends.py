@@ -3,16 +3,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from phantomdb.core import context
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register
 from phantomdb.core.notifications import sessions
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import FeatureNotSupported
-from phantomdb.core.query.functions.numbers import scalar
-from phantomdb.core.query.functions.registry import FunctionKind, Overload, Volatility, register
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, VOID, array
 
 if TYPE_CHECKING:
     from phantomdb.core.activity.views import Viewer
-    from phantomdb.core.query.session_state import SessionState
+    from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.tables.rows import RowTransaction
 
 

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
+from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import describe
 from phantomdb.core.catalog.objects import Function, IndexColumn, Table, View
@@ -20,12 +21,11 @@ from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.lookup import catalog as _catalog
 from phantomdb.core.catalog.system.lookup import relation as _relation
 from phantomdb.core.catalog.system.lookup import relation_oid as _regclass
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import UndefinedColumn, UndefinedTable
-from phantomdb.core.query.functions.numbers import scalar
+from phantomdb.core.errors.statements import UndefinedColumn, UndefinedTable
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register
+from phantomdb.core.functions.text.quoting import KEYWORDS
 from phantomdb.core.query.functions.object_names import define as _define
-from phantomdb.core.query.functions.quoting import KEYWORDS
-from phantomdb.core.query.functions.registry import FunctionKind, Like, Overload, Volatility, register
 from phantomdb.core.values import BIGINT, BOOL, INT, NAME, TEXT, Type, array
 from phantomdb.core.values import OID as _OID
 

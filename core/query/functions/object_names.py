@@ -11,10 +11,10 @@ from typing import Any
 from phantomdb.core.catalog.objects import Function
 from phantomdb.core.catalog.system import lookup, oids, routines
 from phantomdb.core.catalog.system.types import TYPES
-from phantomdb.core.query.errors import AmbiguousFunction, UndefinedFunction, UndefinedObject
-from phantomdb.core.query.functions.numbers import scalar
-from phantomdb.core.query.functions.quoting import parse_ident, quote_ident
-from phantomdb.core.query.functions.registry import Pattern, Volatility
+from phantomdb.core.errors.statements import AmbiguousFunction, UndefinedFunction, UndefinedObject
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import Pattern, Volatility
+from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type
 
 
@@ -79,8 +79,8 @@ def _function_name(number: int, *, has_types: bool) -> str:
 # -------------------------------------------------------------------- roles
 
 def _roles() -> dict[str, int]:
+    from phantomdb.core import context
     from phantomdb.core.catalog import system
-    from phantomdb.core.query import context
     rows = system.all_tables()["pg_catalog.pg_roles"].make(system.VirtualContext(lookup.catalog(),
                                                                                  context.current().database))
     return {row["rolname"]: row.get("oid", oids.OWNER) for row in rows}

@@ -8,11 +8,11 @@ from typing import Any
 from phantomdb.core.catalog.partitions import tree
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.oids import id_of, oid
-from phantomdb.core.query.errors import FeatureNotSupported
-from phantomdb.core.query.functions.hashes import seeded_hash
-from phantomdb.core.query.functions.numbers import scalar
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register
+from phantomdb.core.functions.text.hashes import seeded_hash
 from phantomdb.core.query.functions.object_names import define
-from phantomdb.core.query.functions.registry import FunctionKind, Like, Overload, Volatility, register
 from phantomdb.core.values import BIGINT, BOOL, INT, OID, REGCLASS, TEXT, Kind, Type
 
 _SEED, _COMBINER, _MASK = 0x7A5B22367996DCFD, 0x49A0F4DD15E5A8E3, (1 << 64) - 1

@@ -9,17 +9,17 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
+from phantomdb.core import context
 from phantomdb.core.access.grants import PRIVILEGES
 from phantomdb.core.access.rights import Rights, column_ids, memberships, rights_of
 from phantomdb.core.access.roles import require_role
 from phantomdb.core.catalog.objects import Securable, Table, View
 from phantomdb.core.catalog.system import lookup, oids
 from phantomdb.core.catalog.system.ownership import current_rights, role_oids
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import InvalidParameterValue, UndefinedColumn, UndefinedObject
+from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedColumn, UndefinedObject
+from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register
+from phantomdb.core.functions.text.quoting import parse_ident
 from phantomdb.core.query.functions.object_names import define, function_oid
-from phantomdb.core.query.functions.quoting import parse_ident
-from phantomdb.core.query.functions.registry import FunctionKind, Overload, Volatility, register
 from phantomdb.core.roles import PUBLIC, Role, role_named
 from phantomdb.core.values import BOOL, NAME, OID, SMALLINT, TEXT, Type, array
 

@@ -8,15 +8,15 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
+from phantomdb.core import context
 from phantomdb.core.access.rights import denied
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.ownership import current_rights
-from phantomdb.core.pattern import pattern
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import InvalidParameterValue
-from phantomdb.core.query.functions.numbers import scalar
-from phantomdb.core.query.functions.registry import Like, Volatility
+from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import Like, Volatility
+from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, INT, NUMERIC, TEXT, Type
 
 ENTRY_BYTES = 24                         # about the size of an index entry

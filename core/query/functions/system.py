@@ -9,11 +9,16 @@ from collections.abc import Callable, Sequence
 from random import Random
 from typing import Any
 
+from phantomdb.core import context
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
-from phantomdb.core.query import context
-from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue, RaisedException, UndefinedObject
-from phantomdb.core.query.functions.numbers import scalar
-from phantomdb.core.query.functions.registry import Like, Volatility
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InvalidParameterValue,
+    RaisedException,
+    UndefinedObject,
+)
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import Like, Volatility
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, Kind, Type, array
 from phantomdb.core.version import __version__
 

@@ -13,7 +13,7 @@ from typing import Protocol
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core.catalog.objects import ColumnStatistics, Index, IndexColumn, IndexState, Table
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.access_terms import Choice, Term, implied, terms
 from phantomdb.core.query.planning.selectivity import DISTINCT_VALUES, fraction_of, fraction_of_rest
 from phantomdb.core.values import Kind

@@ -23,9 +23,9 @@ from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query import plan
-from phantomdb.core.query.functions.registry import resolve
-from phantomdb.core.query.planning.facts import SUBQUERY, VOLATILE, facts
+from phantomdb.core.functions.registry import resolve
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.rewrite import substitute
 from phantomdb.core.values import ANY, INTERVAL, JSON, JSON_NULL, TEXT, Kind, Type
 

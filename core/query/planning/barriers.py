@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.planning.facts import facts
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import facts
 from phantomdb.core.values import BIGINT, Kind
 
 _CONNECTIVES = frozenset({"and", "or", "not"})

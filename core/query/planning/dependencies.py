@@ -7,7 +7,7 @@
              and price > 5                   tested on each changed row
 
 A dependency may include rows that do not matter, but never misses one that does. A condition that needs more than one
-row to be judged is dropped, so that more rows count, unless links.py can follow it. core/tables/live.py uses this.
+row to be judged is dropped, so that more rows count, unless links.py can follow it. live/hub.py uses this.
 """
 from __future__ import annotations
 
@@ -20,9 +20,10 @@ from phantomdb.core._ext.dataclass import fields, is_dataclass
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported, QueryError
-from phantomdb.core.query.functions import registry
+from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
+from phantomdb.core.functions import registry
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import compile_expression, is_immutable_cast
 from phantomdb.core.query.planning.links import (
     Read,
     Stored,
@@ -35,7 +36,6 @@ from phantomdb.core.query.planning.links import (
 )
 from phantomdb.core.query.planning.optimizer import conjunction, conjuncts, push_conditions
 from phantomdb.core.query.planning.rewrite import columns_of, substitute, walk
-from phantomdb.core.query.rows.evaluate import compile_expression, is_immutable_cast
 from phantomdb.core.values import Type, Value
 
 _OF_THE_TIME = frozenset({"now", "current_timestamp", "current_date", "current_time", "localtimestamp", "localtime",

@@ -24,11 +24,11 @@ from phantomdb.core._ext.storage.transaction import TransactionCore, Transaction
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import ColumnStatistics, Table
 from phantomdb.core.errors import GroupUnavailable
-from phantomdb.core.query.plan import ROW_KEY, ROW_RECORD
-from phantomdb.core.query.values.field_values import field_reader
+from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import TableStore
 from phantomdb.core.values import ANY, Kind
+from phantomdb.core.values.field_values import field_reader
 
 if TYPE_CHECKING:
     from phantomdb.core.query.planning.foreign_changes import ForeignChanges

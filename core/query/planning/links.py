@@ -18,7 +18,7 @@ from functools import lru_cache
 from typing import Any, NamedTuple
 
 from phantomdb.core.catalog.objects import IndexState, Table
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.optimizer import conjunction, conjuncts
 from phantomdb.core.query.planning.rewrite import chain
 from phantomdb.core.values import BOOL, INT, Kind, Type, Value, array

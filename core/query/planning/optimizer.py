@@ -14,10 +14,10 @@ from collections.abc import Callable, Iterable, Iterator, Set
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.query import plan
-from phantomdb.core.query.functions import registry
-from phantomdb.core.query.planning import facts as traits
-from phantomdb.core.query.planning.facts import facts
+from phantomdb.core.functions import registry
+from phantomdb.core.plans import facts as traits
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import facts
 from phantomdb.core.query.planning.rewrite import along, outputs, substitute, transform, walk, with_operands, with_parts
 from phantomdb.core.values import BOOL
 

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, TypeVar
 
 from phantomdb.core._ext.dataclass import fields, is_dataclass, replace
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
 
 T = TypeVar("T")

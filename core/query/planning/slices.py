@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, cast
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.query.planning.figures import COMPARED, sample_of
 from phantomdb.core.values import Kind, Value
 

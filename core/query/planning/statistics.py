@@ -15,7 +15,7 @@ from phantomdb.core.roles import Role
 from phantomdb.core.tables.rows import RowTransaction
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 SAMPLE_ROWS = 60_000
 MOST_ROWS = 1 << 62

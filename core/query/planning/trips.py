@@ -4,7 +4,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.storage.spread.pages import groups_of
 from phantomdb.core.storage.spread.router import ALL_TREES
 from phantomdb.core.tables.spread_rules import hashed_positions

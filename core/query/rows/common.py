@@ -10,11 +10,11 @@ from collections import Counter
 
 from phantomdb.core._ext.rows.row_collectors import CommonRows, CommonScanRows
 from phantomdb.core._ext.rows.row_operators import Operator
-from phantomdb.core.query import plan
-from phantomdb.core.query.planning.facts import VOLATILE, WRITES, facts
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import VOLATILE, WRITES, facts
 from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preparer
-from phantomdb.core.query.values.ordering import compared_by
+from phantomdb.core.values.ordering import compared_by
 
 GENERATIONS = 10.0                       # assumed for a recursive query
 

@@ -23,9 +23,9 @@ from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpre
 from phantomdb.core._ext.rows.row_operators import ComputeRows, FilterRows, LimitRows, Operator, RowProgram, ValuesRows
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import InvalidLimit, InvalidOffset, StatementTooComplex
-from phantomdb.core.query.planning.facts import RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts
+from phantomdb.core.errors.statements import InvalidLimit, InvalidOffset, StatementTooComplex
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts
 from phantomdb.core.query.planning.optimizer import conjuncts, filtered, push_into
 from phantomdb.core.query.planning.rewrite import reading_names, walk
 from phantomdb.core.query.rows.ahead import ahead, first_rows
@@ -41,7 +41,7 @@ from phantomdb.core.query.rows.parts import (
     PhysicalNode,
     Preference,
 )
-from phantomdb.core.query.values.ordering import compared_by
+from phantomdb.core.values.ordering import compared_by
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore

@@ -5,11 +5,12 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import Any
 
+from phantomdb.core import context
 from phantomdb.core._ext.rows.row_operators import FunctionRows, Operator
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.functions.registry import FunctionKind, Volatility, resolve
-from phantomdb.core.query.planning.facts import facts
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.registry import FunctionKind, Volatility, resolve
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import facts
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preparer
 from phantomdb.core.values import TEXT, Kind
 

@@ -10,13 +10,13 @@ from collections.abc import Callable, Sequence
 
 from phantomdb.core._ext.rows.row_collectors import AppendRows, HashJoin
 from phantomdb.core._ext.rows.row_operators import ANTI, INNER, LEFT, SEMI, NestedLoop, Operator
-from phantomdb.core.query import plan
-from phantomdb.core.query.planning.facts import ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.query.rows.ahead import MOST_ROWS, ahead, first_rows
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, NotForRows, PhysicalNode, Preference, Preparer
-from phantomdb.core.query.values.ordering import compared_by
 from phantomdb.core.values import BOOL
+from phantomdb.core.values.ordering import compared_by
 
 MOST_TABLES = 8                          # in a chain of inner joins
 LEAST_COST = 4.0                         # a nested loop that costs no more is not compared with a hash join

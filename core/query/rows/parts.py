@@ -17,10 +17,10 @@ from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_operators import SubqueryRows
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported
-from phantomdb.core.query.rows.evaluate import compile_expression
-from phantomdb.core.query.values.ordering import compared_by
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.values.ordering import compared_by
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_collectors import CommonRows

@@ -12,9 +12,9 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.rows.past_reads import PastRows
 from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
 from phantomdb.core.query.past import begin_at, past_timestamp
-from phantomdb.core.query.planning.facts import ROUTINE, SUBQUERY, facts
 from phantomdb.core.query.rows.parts import Assembly, NotForRows, PhysicalNode, Preparer
 
 if TYPE_CHECKING:

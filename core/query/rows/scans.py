@@ -22,11 +22,11 @@ from phantomdb.core._ext.rows.row_reader import FROM_KEY, FROM_NOTHING, RowReade
 from phantomdb.core._ext.rows.row_reads import KeyedRead, PointRead, RangeRead, UniqueRead
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.access import Access, KeyColumn, candidates, key_column, order_match
 from phantomdb.core.query.planning.access_terms import Choice, document_values
 from phantomdb.core.query.planning.barriers import is_leakproof
-from phantomdb.core.query.planning.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.optimizer import branches, conjuncts
 from phantomdb.core.query.rows.ahead import MOST_ROWS
 from phantomdb.core.query.rows.lookups import lookup
@@ -40,10 +40,10 @@ from phantomdb.core.query.rows.parts import (
     Preparer,
     RowOrder,
 )
-from phantomdb.core.query.values.ordering import any_key, compared_by
 from phantomdb.core.tables.index_layout import IndexLayout
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.values import BYTES, Kind
+from phantomdb.core.values.ordering import any_key, compared_by
 
 if TYPE_CHECKING:
     from phantomdb.core.query.planning.trips import Trips

@@ -9,11 +9,11 @@ from typing import Any
 from phantomdb.core._ext.rows.row_collectors import AppendRows, DistinctRows, WindowRows
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant
 from phantomdb.core._ext.rows.row_operators import ComputeRows, Operator
-from phantomdb.core.query import plan
-from phantomdb.core.query.planning.facts import VOLATILE, facts
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, NotForRows, PhysicalNode, Preparer
-from phantomdb.core.query.values.ordering import compared_by
 from phantomdb.core.values import Type
+from phantomdb.core.values.ordering import compared_by
 
 Rows = list[tuple[Any, ...]]
 Numbered = list[tuple[int, tuple[Any, ...]]]                 # (row number, additional values), as WindowRows takes them

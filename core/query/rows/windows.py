@@ -11,14 +11,14 @@ from typing import Any
 
 from phantomdb.core._ext.rows.row_collectors import WindowRows
 from phantomdb.core._ext.rows.row_operators import Operator
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import InvalidPrecedingOrFollowingSize, QueryError
-from phantomdb.core.query.functions.registry import FunctionKind, resolve
-from phantomdb.core.query.plan import BoundKind, FrameUnit
+from phantomdb.core.errors.statements import InvalidPrecedingOrFollowingSize, QueryError
+from phantomdb.core.functions.registry import FunctionKind, resolve
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.plan import BoundKind, FrameUnit
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, NotForRows, PhysicalNode, Preparer
-from phantomdb.core.query.values.casts import caster
-from phantomdb.core.query.values.ordering import Key, interval_key, sort_key
 from phantomdb.core.values import Interval, Type
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.ordering import Key, interval_key, sort_key
 
 MOVED_COST = 0.05                        # for each row of a frame that does not only grow, at each row
 # Aggregates that can return an intermediate result and continue.

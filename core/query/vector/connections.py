@@ -17,10 +17,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.query.plan import Expression, Scan, VirtualTable
+from phantomdb.core.plans.plan import Expression, Scan, VirtualTable
 from phantomdb.core.query.vector import values as vector_values
 from phantomdb.core.query.vector.functions import VectorFunctions
-from phantomdb.core.query.vector.lower import InputTable
+from phantomdb.core.query.vector.lowering.plans import InputTable
 
 if TYPE_CHECKING:
     import duckdb

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from typing import Any
 
 from phantomdb.core._ext.values.document import MISSING, encode, get
-from phantomdb.core.query.functions.json_documents import text_of
-from phantomdb.core.query.functions.registry import Resolved
+from phantomdb.core.functions.json.documents import text_of
+from phantomdb.core.functions.registry import Resolved
 from phantomdb.core.values import JSON, TEXT
 
 

@@ -20,19 +20,20 @@ import weakref
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.bounded import Bounded
+from phantomdb.core import context
 from phantomdb.core.errors import database_closed, note_exit
-from phantomdb.core.query import context, interruptible
-from phantomdb.core.query.cancellation import Cancellation
-from phantomdb.core.query.errors import InvalidTextRepresentation, NumericTooWide, NumericValueOutOfRange
-from phantomdb.core.query.plan import Query
+from phantomdb.core.errors.statements import InvalidTextRepresentation, NumericTooWide, NumericValueOutOfRange
+from phantomdb.core.plans.plan import Query
 from phantomdb.core.query.vector.connections import DuckConnection, TableProvider
 from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunctions
-from phantomdb.core.query.vector.lower import Lowered, lower
-from phantomdb.core.query.vector.lower_expressions import Environment
+from phantomdb.core.query.vector.lowering.expressions import Environment
+from phantomdb.core.query.vector.lowering.plans import Lowered, lower
 from phantomdb.core.query.vector.narrowing import narrowed
 from phantomdb.core.query.vector.results import StorageFailed, VectorResult, is_fatal
 from phantomdb.core.query.vector.watch import Calls, Watch, Watchdog
+from phantomdb.core.support import interruptible
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.values import Value
 
 if TYPE_CHECKING:

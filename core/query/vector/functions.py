@@ -25,11 +25,10 @@ from decimal import Decimal
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.bounded import Bounded
+from phantomdb.core import context
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query import context
-from phantomdb.core.query import errors as query_errors
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors import statements as query_errors
+from phantomdb.core.errors.statements import (
     CardinalityViolation,
     DatetimeOutOfRange,
     DivisionByZero,
@@ -42,18 +41,19 @@ from phantomdb.core.query.errors import (
     QueryError,
     StatementCancelled,
 )
-from phantomdb.core.query.functions import forms, numbers
-from phantomdb.core.query.functions.numeric_scales import ROUNDING
-from phantomdb.core.query.functions.registry import FunctionKind, Resolved, Volatility
-from phantomdb.core.query.values import casts
-from phantomdb.core.query.values.numbers import round_half_away
-from phantomdb.core.query.values.order_bytes import order_bytes
-from phantomdb.core.query.vector import casts as cast_duckdb
+from phantomdb.core.functions import cast_forms as cast_duckdb
+from phantomdb.core.functions import forms
+from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE, PRODUCT_SCALE, duckdb_type
+from phantomdb.core.functions.numbers import arithmetic as numbers
+from phantomdb.core.functions.numbers.scales import ROUNDING
+from phantomdb.core.functions.registry import FunctionKind, Resolved, Volatility
 from phantomdb.core.query.vector import zones as vector_zones
-from phantomdb.core.query.vector.arrow_values import arrow_type, decoder, encoder, exact_decimal, have_infinite
-from phantomdb.core.query.vector.casts import DECIMAL_DIGITS_MAX, FREE_SCALE, PRODUCT_SCALE, duckdb_type
+from phantomdb.core.query.vector.arrow.values import arrow_type, decoder, encoder, exact_decimal, have_infinite
 from phantomdb.core.query.vector.documents import on_bytes
-from phantomdb.core.values import BYTES, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, array, decimal
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.values import BYTES, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, array, casts, decimal
+from phantomdb.core.values.numbers import round_half_away
+from phantomdb.core.values.order_bytes import order_bytes
 
 if TYPE_CHECKING:
     import duckdb
@@ -460,7 +460,7 @@ def _stash(error: BaseException) -> RuntimeError:
 # -------------------------------------------------------------------- DuckDB's errors
 
 def raise_sql(code: str, message: str) -> str:
-    """SQL text that raises the error with this code of core/query/errors.py."""
+    """SQL text that raises the error with this code of core/errors/statements.py."""
     return f"error('phantomdb[{code}] " + message.replace("'", "''") + "')"
 
 

@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import PhantomError, database_closed
-from phantomdb.core.query import interruptible
-from phantomdb.core.query.errors import OutOfQueryMemory
-from phantomdb.core.query.plan import Query
+from phantomdb.core.errors.statements import OutOfQueryMemory
+from phantomdb.core.plans.plan import Query
 from phantomdb.core.query.vector import values
-from phantomdb.core.query.vector.arrow_results import ArrowRows
+from phantomdb.core.query.vector.arrow.results import ArrowRows
 from phantomdb.core.query.vector.functions import translate
+from phantomdb.core.support import interruptible
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -12,18 +12,19 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core import context
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.cancellation import Cancellation
+from phantomdb.core.errors.statements import QueryError, UndefinedTable
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.query.copies import keeper
 from phantomdb.core.query.copies.reading import CopyReading
-from phantomdb.core.query.errors import QueryError, UndefinedTable
 from phantomdb.core.query.planning.access import Access, choose
 from phantomdb.core.query.planning.optimizer import conjunction
-from phantomdb.core.query.rows.evaluate import compile_expression
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream
 from phantomdb.core.query.vector.table_reading import TableReading, projection_of
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.index_layout import ByteRange
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core.query.fast.prepared import PreparedQueries
-    from phantomdb.core.query.vector.lower import InputTable
+    from phantomdb.core.query.vector.lowering.plans import InputTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,7 +130,7 @@ class TransactionSource:
     def _virtual(self, node: plan.VirtualTable) -> pa.Table:
         """A table made from the catalog."""
         from phantomdb.core.catalog import system
-        from phantomdb.core.query.vector.arrow_rows import table_of
+        from phantomdb.core.query.vector.arrow.rows import table_of
         schema, _, name = node.name.rpartition(".")
         table = system.find(schema, name)
         assert table is not None
@@ -170,7 +171,7 @@ class TransactionSource:
 
     def _selected(self, query: plan.Query, rows: RowTransaction) -> pa.Table | None:
         """The rows that a key or an index selects; None if there are too many."""
-        from phantomdb.core.query.vector.arrow_rows import table_of
+        from phantomdb.core.query.vector.arrow.rows import table_of
         prepared = self.prepared.of(query, rows.catalog)
         selected = prepared.rows(rows.transaction.core, self._parameters, rows=rows, check=self._check)
         if selected is None:

@@ -14,16 +14,16 @@ from phantomdb.core._ext.rows.arrow_reader import FROM_KEY, FROM_RECORD, FROM_RO
 from phantomdb.core._ext.values.field_path import FieldPath
 from phantomdb.core.catalog.keys import ID_BYTES
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import NumericTooWide
-from phantomdb.core.query.values.field_values import field_reader
-from phantomdb.core.query.vector.casts import FREE_SCALE
+from phantomdb.core.errors.statements import NumericTooWide
+from phantomdb.core.functions.cast_forms import FREE_SCALE
+from phantomdb.core.plans import plan
 from phantomdb.core.query.vector.connections import Stream
 from phantomdb.core.tables.index_layout import ByteRange
 from phantomdb.core.tables.indexes import scan_index
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BYTES, Kind, Type
+from phantomdb.core.values.field_values import field_reader
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -1,4 +1,4 @@
-"""Converts whole columns between Python values and Arrow: arrow_values.py, plus fast paths.
+"""Converts whole columns between Python values and Arrow: arrow/values.py, plus fast paths.
 
     numeric(10,2)  decimal128(10, 2)                json, any     binary: a document as it is stored
     numeric        decimal128 of any scale          uuid          string
@@ -11,13 +11,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.query.errors import NumericTooWide
-from phantomdb.core.query.values.json import write_json
-from phantomdb.core.query.vector import arrow_values
-from phantomdb.core.query.vector.arrow_values import read_document
-from phantomdb.core.query.vector.casts import DECIMAL_DIGITS_MAX, FREE_SCALE
-from phantomdb.core.query.vector.lower_literals import digits_of
+from phantomdb.core.errors.statements import NumericTooWide
+from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE
+from phantomdb.core.query.vector.arrow import values as arrow_values
+from phantomdb.core.query.vector.arrow.values import read_document
+from phantomdb.core.query.vector.lowering.literals import digits_of
 from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.json import write_json
 
 if TYPE_CHECKING:
     import pyarrow as pa

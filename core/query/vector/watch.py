@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import ForkedProcess
-from phantomdb.core.query.cancellation import Cancellation
+from phantomdb.core.support.cancellation import Cancellation
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -14,10 +14,10 @@ from collections.abc import Callable
 from datetime import timedelta, tzinfo
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.query.errors import DatetimeOutOfRange
-from phantomdb.core.query.functions import zones
-from phantomdb.core.query.functions.moments_arithmetic import EPOCH, EPOCH_UTC, MICROSECOND
-from phantomdb.core.query.values.time_zones import zone_named
+from phantomdb.core.errors.statements import DatetimeOutOfRange
+from phantomdb.core.functions.moments import zones
+from phantomdb.core.functions.moments.arithmetic import EPOCH, EPOCH_UTC, MICROSECOND
+from phantomdb.core.values.time_zones import zone_named
 
 if TYPE_CHECKING:
     import numpy as np

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 T = TypeVar("T")
 _ADMIN = Role.ADMIN

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query.cancellation import Cancellation
-from phantomdb.core.query.errors import StatementTimeout
+from phantomdb.core.errors.statements import StatementTimeout
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.frontends.document.errors import MaxTimeMSExpired
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 
 class CallLimit:

@@ -20,7 +20,7 @@ from phantomdb.frontends.document.pipelines import Aggregation
 from phantomdb.frontends.document.storage.names import find
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.stages.compiler import Pipeline
     from phantomdb.frontends.document.values import Document
 

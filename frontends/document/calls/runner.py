@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.document_rows import STALE
-from phantomdb.core.query.errors import TransactionAborted
+from phantomdb.core.errors.statements import TransactionAborted
 from phantomdb.core.roles import Role
 from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.calls.limits import check_of
@@ -23,8 +23,8 @@ from phantomdb.frontends.document.values import Document
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.session import Session
-    from phantomdb.core.shortcuts import Reason
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.transactions import Transaction
 

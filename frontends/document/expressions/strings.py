@@ -9,7 +9,7 @@ from typing import Any
 
 from bson import Code
 
-from phantomdb.core.query.functions.expressions import Expression
+from phantomdb.core.functions.text.expressions import Expression
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
     CHECK,

@@ -15,9 +15,9 @@ from uuid import UUID
 
 from bson import Int64, ObjectId
 
+from phantomdb.core import context
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.rows.matcher import Matcher
-from phantomdb.core.query import context
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expressions.base import CHECK, is_true

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from phantomdb.core._ext.values.document_order import compare
-from phantomdb.core.query.functions.expressions import Expression
+from phantomdb.core.functions.text.expressions import Expression
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import FailedToParse, TypeMismatch, of_some_depth
 from phantomdb.frontends.document.operands import TYPE_NUMBERS, compile_pattern, type_mask, whole

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core.catalog.objects import ColumnStatistics, Index, IndexState, Table
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.access import ENTRY_COST, START_COST, Access, Figures, candidates_for_terms
 from phantomdb.core.query.planning.access_terms import Choice, Term
 from phantomdb.core.query.planning.selectivity import fraction_of

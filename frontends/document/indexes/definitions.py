@@ -10,8 +10,8 @@ from bson.json_util import RELAXED_JSON_OPTIONS, dumps
 from phantomdb.core._ext.values.document import encode
 from phantomdb.core.catalog.constraints import IndexDefinition
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, IndexColumn, StoredExpression
-from phantomdb.core.query import plan
-from phantomdb.core.query.functions.documents import NAME
+from phantomdb.core.functions.documents.matching import NAME
+from phantomdb.core.plans import plan
 from phantomdb.core.values import ANY, BOOL, BYTES, JSON
 from phantomdb.frontends.document.errors import (
     BadValue,

@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ
 from phantomdb.frontends.document.planning.values import (
     NUMBERS,

@@ -3,7 +3,7 @@
     [{"$match": {"age": 3}}, {"$group": {"_id": "$city", "n": {"$sum": 1}}}, {"$sort": {"n": -1}}, {"$out": "x"}]
      \\______________ plan: Scan, Filter, Aggregate, Sort (stages.py) __________________________/    \\_ a stage
 
-The columns are fields whose values all have one type, as far as is known (core/tables/fields.py), or the columns of a
+The columns are fields whose values all have one type, as far as is known (known_fields.py), or the columns of a
 SQL table. A value of any other type ends the plan (FieldMismatch), and so does an ambiguous result, such as a null that
 may have been a missing field. Then, and for everything that a plan cannot do, the stages run document by document.
 
@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.bounded import Bounded
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import QueryError, StatementCancelled
+from phantomdb.core.errors.statements import QueryError, StatementCancelled
+from phantomdb.core.plans import plan
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import BIGINT, BOOL
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.planning.stages import StageRows, Stages
@@ -29,8 +29,8 @@ from phantomdb.frontends.document.storage.tables import document_table
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.session import Session
-    from phantomdb.core.tables.fields import KnownFields
+    from phantomdb.core.query.planning.known_fields import KnownFields
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.stages.base import Pipeline
     from phantomdb.frontends.document.values import Document

@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.values.field_path import EXACT
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, array
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.planning.expressions import Expressions, quotient
@@ -44,7 +44,7 @@ from phantomdb.frontends.document.storage.tables import ID
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.tables.fields import KnownFields
+    from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.frontends.document.stages.base import Pipeline
 
 MOST_DOCUMENTS = 10_000                  # of a collection, read one by one by their keys

@@ -19,15 +19,15 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core._ext.values.field_path import EXACT, LONG, NUMBER
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Kind, Type
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.frontends.document.values import ObjectId, is_long
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.builder import Builder
-    from phantomdb.core.tables.fields import KnownFields
+    from phantomdb.core.plans.builder import Builder
+    from phantomdb.core.query.planning.known_fields import KnownFields
 
 OBJECT_ID = Type(Kind.OBJECT_ID)
 TYPES = (BIGINT, DOUBLE, TEXT, BOOL, TIMESTAMPTZ, OBJECT_ID)

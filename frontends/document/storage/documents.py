@@ -23,7 +23,7 @@ from phantomdb.core._ext.rows.row_changes import require_unchanged
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.errors import IntegrityViolation, RowNotWanted, UniqueViolation
+from phantomdb.core.errors.statements import IntegrityViolation, RowNotWanted, UniqueViolation
 from phantomdb.core.tables.index_layout import Row
 from phantomdb.core.tables.rows import RowTransaction, utc_now
 from phantomdb.core.tables.statement import RowStatement

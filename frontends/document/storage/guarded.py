@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core.access.rights import denied
 from phantomdb.core.access.rows import GuardedRows, hide_values
 from phantomdb.core.catalog.dependencies import index_columns_of
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BYTES
 from phantomdb.frontends.document.filters.compiler import Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort
@@ -20,7 +20,7 @@ from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.frontends.document.values import Document
 

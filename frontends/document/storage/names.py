@@ -9,13 +9,13 @@ from phantomdb.core.catalog.constraints import rename_index
 from phantomdb.core.catalog.definition import collection, create_table, rename_relation
 from phantomdb.core.catalog.keys import VERSION_KEY
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table
-from phantomdb.core.query.errors import UndefinedSchema, WrongObjectType
+from phantomdb.core.errors.statements import UndefinedSchema, WrongObjectType
 from phantomdb.core.roles import Role
 from phantomdb.frontends.document.indexes.names import stored_name
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
 

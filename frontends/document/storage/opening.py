@@ -9,7 +9,7 @@ from phantomdb.frontends.document.storage.tables import document_table
 if TYPE_CHECKING:
     from phantomdb.core.access.rows import GuardedRows
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
 

@@ -20,20 +20,20 @@ from bson.json_util import loads
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.values import document as _document
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Index, IndexState, Table
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.query.engine import QueryEngine
-from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.values.casts import caster
-from phantomdb.core.query.values.coercion import Context, can_cast
-from phantomdb.core.query.values.dynamic_types import type_of
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables.collections import is_exact_in_keys
 from phantomdb.core.tables.documents import tree_in
 from phantomdb.core.tables.index_layout import ByteRange, OrderedKeys, Row
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN
 from phantomdb.core.values import ANY, JSON, JSON_NULL, Kind, Type, Value
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.coercion import Context, can_cast
+from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
 from phantomdb.frontends.document.filters.compiler import Filter, Tree

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import bson
 
 from phantomdb.core._ext.rows.document_rows import STALE
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire.messages import MESSAGE, sendable

@@ -12,8 +12,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import CommitUnknown, CorruptionError, NotLeader, PhantomError
-from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.roles import Role
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.frontends.document.errors import DocumentTooLarge
 from phantomdb.frontends.document.pipelines import writes
 from phantomdb.frontends.document.storage.sizes import limited_sizes
@@ -28,7 +28,7 @@ from phantomdb.frontends.document.wire.messages import Request, answer, answer_t
 from phantomdb.frontends.document.wire.shared import Shared
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.wire.node import Node
     from phantomdb.frontends.document.wire.sessions import ClientSession
 

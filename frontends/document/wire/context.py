@@ -4,16 +4,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.definition import create_database
 from phantomdb.core.roles import Role
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.document.calls.runner import without_receipt
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, Cursors, OpenCursor, batch_answer
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.wire.command import Command
 
 COLLECTIONS_MAX = 1000                   # that a context caches

@@ -13,9 +13,9 @@ from phantomdb.frontends.document.wire.failures import CursorNotFound
 from phantomdb.frontends.document.wire.messages import sendable, with_array
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.cancellation import Cancellation
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.watching import ChangeStream
 
 IDLE_S = 600.0                           # after which an idle cursor is closed, as in MongoDB

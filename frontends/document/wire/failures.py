@@ -7,7 +7,7 @@ from bson.errors import BSONError
 from pymongo.errors import BulkWriteError, OperationFailure, PyMongoError
 
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, FeedLost, LimitExceeded, NotLeader, RetryableConflict
-from phantomdb.core.query.errors import InsufficientPrivilege, StatementCancelled, StatementTimeout
+from phantomdb.core.errors.statements import InsufficientPrivilege, StatementCancelled, StatementTimeout
 from phantomdb.frontends.document.errors import DocumentError
 
 if TYPE_CHECKING:

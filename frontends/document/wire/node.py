@@ -5,8 +5,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.cancellation import Cancellation
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.messages import Request
 

@@ -24,7 +24,7 @@ from phantomdb.frontends.document.wire.failures import (
 )
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.cancellation import Cancellation
+    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.context import Context
     from phantomdb.frontends.document.wire.node import Node

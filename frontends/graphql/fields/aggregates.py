@@ -16,7 +16,7 @@ from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLInt, GraphQ
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire.json_writer import ConvertedShape
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import outputs
 from phantomdb.core.values import INT
 from phantomdb.frontends.graphql.fields.basic import where

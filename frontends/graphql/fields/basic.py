@@ -20,8 +20,8 @@ from graphql import FieldNode, GraphQLError
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire.json_writer import JsonShape
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import BOOL, INT, Kind
 from phantomdb.frontends.graphql.planning.calls import Origin, rows_of
 from phantomdb.frontends.graphql.planning.compiler import (

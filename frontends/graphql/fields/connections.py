@@ -38,9 +38,9 @@ from phantomdb.core._ext.wire.json_writer import (
     ObjectShape,
     ValueShape,
 )
-from phantomdb.core.query import plan
-from phantomdb.core.query.values.coercion import common_type
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, Kind, Type
+from phantomdb.core.values.coercion import common_type
 from phantomdb.frontends.graphql.fields.basic import order_of, where
 from phantomdb.frontends.graphql.library import scalar_type
 from phantomdb.frontends.graphql.planning.calls import Origin, rows_of

@@ -14,7 +14,7 @@ from graphql import FieldNode, GraphQLArgument, GraphQLBoolean, GraphQLField, Gr
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, VOID
 from phantomdb.frontends.graphql.fields.basic import row_count, rows_skipped
 from phantomdb.frontends.graphql.planning.calls import ResultSource, ReturnedSource, rows_call, value_call

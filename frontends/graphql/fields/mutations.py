@@ -35,8 +35,8 @@ from graphql import (
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import JsonShape, ValueShape
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import InsufficientPrivilege
+from phantomdb.core.errors.statements import InsufficientPrivilege
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BYTES, array
 from phantomdb.frontends.graphql.fields.basic import key_test, require_conditions, where
 from phantomdb.frontends.graphql.fields.writing import MutationWriter, changes_of

@@ -21,7 +21,7 @@ from graphql import (
 
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ValueShape
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.frontends.graphql.fields.basic import row_field
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,

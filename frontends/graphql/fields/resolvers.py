@@ -31,8 +31,8 @@ from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLNonNull
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape
+from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.frontends import frontend
-from phantomdb.core.query.errors import InvalidDefinition
 from phantomdb.core.values import INT, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type, array
 from phantomdb.frontends.graphql.library import argument, get_argument_values
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -53,7 +53,7 @@ from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, output_ty
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.query.result import Result
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 Function = Callable[..., Any]
 CONTEXT = "context"                      # the parameter of a root field that is not an argument in GraphQL

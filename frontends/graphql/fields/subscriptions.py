@@ -7,8 +7,8 @@
       _changes(tables: [String!], since: BigInt, ...): Changes!     every commit after a token, in order
     }
 
-The first two kinds are live queries (core/query/live.py) with the same plans as queries; _changes is the stream of
-core/tables/live.py.
+The first two kinds are live queries (core/query/live) with the same plans as queries; _changes is the stream of
+live/hub.py.
 """
 from __future__ import annotations
 
@@ -41,9 +41,9 @@ from phantomdb.core._ext.wire.json_writer import (
     ValueShape,
 )
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.live import LiveUpdate
-from phantomdb.core.tables.live import ChangeStream
+from phantomdb.core.plans import plan
+from phantomdb.core.query.live.hub import ChangeStream
+from phantomdb.core.query.live.queries import LiveUpdate
 from phantomdb.core.tables.rows import HIDDEN
 from phantomdb.core.values import BIGINT, JSON
 from phantomdb.frontends.graphql.fields.basic import select_rows
@@ -66,7 +66,7 @@ from phantomdb.frontends.graphql.schema.scalars import scalar_of, shape_of
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 _TOKEN, _JSON = scalar_of(BIGINT), scalar_of(JSON)
 _NUMBER, _TEXT = ValueShape(json_writer.INTEGER), ValueShape(json_writer.TEXT)

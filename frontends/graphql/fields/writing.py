@@ -18,13 +18,13 @@ from typing import Any
 from graphql import GraphQLError
 
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import RowNotWanted
-from phantomdb.core.query.functions.registry import resolve
-from phantomdb.core.query.values.casts import caster
+from phantomdb.core.errors.statements import RowNotWanted
+from phantomdb.core.functions.registry import resolve
+from phantomdb.core.plans import plan
 from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.values import BIGINT, array
+from phantomdb.core.values.casts import caster
 from phantomdb.frontends.graphql.fields.basic import require_conditions, where
 from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS, Meter

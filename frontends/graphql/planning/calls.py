@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from graphql import GraphQLError
 
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, Type, array, composed, row
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, join_condition
 from phantomdb.frontends.graphql.planning.conditions import value_of

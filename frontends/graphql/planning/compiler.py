@@ -39,10 +39,10 @@ from graphql import (
 from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table, View
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.query.planning.known_fields import column_type
 from phantomdb.core.query.planning.rewrite import renumbered, transform
-from phantomdb.core.tables.fields import column_type
 from phantomdb.core.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
 from phantomdb.frontends.graphql.limits import Meter
@@ -51,7 +51,7 @@ from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Attribute, Entity, Relation
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
 SCHEMA_FIELD = "phantomdb"               # in the extensions of each field of the schema

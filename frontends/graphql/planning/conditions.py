@@ -18,8 +18,8 @@ from typing import Any, Literal
 from graphql import GraphQLError
 
 from phantomdb.core._ext.dataclass import dataclass, replace
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import ANY, BOOL, JSON, TEXT, Kind, Type, array
 from phantomdb.frontends.graphql.schema.model import Attribute
 from phantomdb.frontends.graphql.schema.scalars import scalar_of

@@ -10,7 +10,7 @@ from graphql import FieldNode, GraphQLObjectType
 
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape, ValueShape
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import NUMERIC, Kind
 from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler, RowSource, Selection
 from phantomdb.frontends.graphql.planning.conditions import combine_conditions, condition, of_class

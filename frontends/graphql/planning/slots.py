@@ -26,8 +26,8 @@ from graphql import (
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.values import document
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.builder import type_of_value
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.values import ANY, Type
 from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.schema.enums import Labels

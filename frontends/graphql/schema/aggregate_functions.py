@@ -1,8 +1,8 @@
 """The aggregate functions of the schema, and the attributes that each of them takes."""
 from __future__ import annotations
 
-from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.functions.registry import resolve
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.registry import resolve
 from phantomdb.core.values import INT, Kind, Type
 from phantomdb.frontends.graphql.planning.conditions import has_class
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity

@@ -9,10 +9,10 @@ from typing import Any, NamedTuple, TypeVar, cast
 from graphql import GraphQLList, GraphQLNonNull, GraphQLObjectType
 
 from phantomdb.core.access.rights import rights_of
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.roles import AnyRole
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.schema.inputs import Inputs
 from phantomdb.frontends.graphql.schema.lazy import LazySchema

@@ -35,7 +35,7 @@ from graphql import (
 from phantomdb.core.access.rights import rights_of
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.tables.fields import KnownFields
+from phantomdb.core.query.planning.known_fields import KnownFields
 from phantomdb.core.values import TIMESTAMPTZ
 from phantomdb.frontends.graphql.explain import EXPLAIN
 from phantomdb.frontends.graphql.fields.aggregates import Aggregates

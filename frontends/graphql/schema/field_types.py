@@ -17,7 +17,13 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.tables.fields import MAX_FIELDS, Field, KnownFields, fields_of_collection, known_fields
+from phantomdb.core.query.planning.known_fields import (
+    MAX_FIELDS,
+    Field,
+    KnownFields,
+    fields_of_collection,
+    known_fields,
+)
 from phantomdb.core.values import ANY, Type
 
 if TYPE_CHECKING:

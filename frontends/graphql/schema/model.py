@@ -35,8 +35,8 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.references import Relation as Reference
 from phantomdb.core.catalog.references import all_relations, is_unique
-from phantomdb.core.query.plan import ROW_KEY
-from phantomdb.core.tables.fields import Field, KnownFields, fields_of_collection
+from phantomdb.core.plans.plan import ROW_KEY
+from phantomdb.core.query.planning.known_fields import Field, KnownFields, fields_of_collection
 from phantomdb.core.values import ANY, JSON, Composite, Enumeration, Type
 from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
 from phantomdb.frontends.graphql.schema.views import references_of_views

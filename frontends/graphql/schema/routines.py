@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, FunctionParameter
-from phantomdb.core.query.errors import UndefinedObject
+from phantomdb.core.errors.statements import UndefinedObject
 from phantomdb.core.values import Composite, Type
 from phantomdb.frontends.graphql.schema.model import (
     DELTAS,

@@ -48,8 +48,6 @@ from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.values import casts
-from phantomdb.core.query.values.json import write_json
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -70,7 +68,9 @@ from phantomdb.core.values import (
     Kind,
     Type,
     array,
+    casts,
 )
+from phantomdb.core.values.json import write_json
 from phantomdb.frontends.graphql.library import scalar_type
 
 

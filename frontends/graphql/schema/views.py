@@ -15,7 +15,7 @@ from typing import NamedTuple
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Place, Table, View
 from phantomdb.core.catalog.references import Relation, is_unique
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.query.planning.rewrite import outputs, walk
 

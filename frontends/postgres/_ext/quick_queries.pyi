@@ -4,7 +4,7 @@ from contextlib import AbstractContextManager
 from typing import Any, TypeAlias
 
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.session import Session
+from phantomdb.core.query.sessions.session import Session
 from phantomdb.frontends.postgres._ext.fields import RowWriter, ValueReader
 
 _Run: TypeAlias = Callable[[Any, Sequence[Any]], Result | None]

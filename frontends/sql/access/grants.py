@@ -8,7 +8,7 @@ from phantomdb.core.access.grants import PRIVILEGES, class_of, with_default_gran
 from phantomdb.core.access.rights import column_ids
 from phantomdb.core.access.roles import ADMINS
 from phantomdb.core.catalog.objects import DefaultGrant, Grant, Securable, Sequence, Table, View
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidGrantOperation,
     SyntaxFailure,

@@ -8,10 +8,10 @@ from phantomdb.core.catalog import names as catalog_names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Policy, StoredExpression, Table
 from phantomdb.core.catalog.policies import conditions_of, without_policies
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import DuplicateObject, SyntaxFailure, UndefinedObject, WrongObjectType
-from phantomdb.core.query.planning.facts import ROUTINE, facts
+from phantomdb.core.errors.statements import DuplicateObject, SyntaxFailure, UndefinedObject, WrongObjectType
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.query.planning.rewrite import transform, walk
 from phantomdb.core.roles import PUBLIC
 from phantomdb.frontends.sql.access.roles import add, grantees

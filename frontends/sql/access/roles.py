@@ -9,7 +9,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.access import roles
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject
 from phantomdb.core.roles import OWNER, PUBLIC
 from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work

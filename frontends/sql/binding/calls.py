@@ -8,9 +8,7 @@ from collections.abc import Callable, Sequence
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.system.extensions import EXTENSION_OF
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import is_untyped
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     GroupingError,
     InvalidColumnReference,
@@ -19,7 +17,9 @@ from phantomdb.core.query.errors import (
     WindowingError,
     WrongObjectType,
 )
-from phantomdb.core.query.functions.registry import FunctionKind
+from phantomdb.core.functions.registry import FunctionKind
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import is_untyped
 from phantomdb.core.query.planning.rewrite import references
 from phantomdb.core.values import INT, TEXT, TIMESTAMPTZ, Kind
 from phantomdb.frontends.sql.binding import catalog_types, record_sets

@@ -7,8 +7,8 @@
 from __future__ import annotations
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import INT, JSON, OBJECT_NAMES, TEXT, VECTORS, Kind, Type
 
 PLAIN_JSON = replace(JSON, alias="json")

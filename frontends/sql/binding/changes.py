@@ -5,8 +5,7 @@ from collections.abc import Callable, Sequence
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.objects import Column, Index, Table, View
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DuplicateColumn,
     FeatureNotSupported,
     GeneratedColumn,
@@ -16,7 +15,8 @@ from phantomdb.core.query.errors import (
     UndefinedObject,
     WrongObjectType,
 )
-from phantomdb.core.tables.fields import DOCUMENT_COLUMN
+from phantomdb.core.plans import plan
+from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN
 from phantomdb.core.values import BIGINT, BYTES, JSON
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder

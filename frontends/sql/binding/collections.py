@@ -1,6 +1,6 @@
 """Collections in SQL: their columns, and how assignments to fields become one change of the document.
 
-    SELECT *                        _id, the known fields (core/tables/fields.py), _doc: the whole document
+    SELECT *                        _id, the known fields (planning/known_fields.py), _doc: the whole document
     name, address.zip               any field, known or not, by its name or path
     SET age = 1, address.zip = '1'  set fields(document, age, 1, address.zip, '1')
     INSERT (_id, name) VALUES ...   the same with an empty document; _doc takes a whole one
@@ -13,11 +13,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder, is_untyped
-from phantomdb.core.query.errors import DuplicateColumn, QueryError
+from phantomdb.core.errors.statements import DuplicateColumn, QueryError
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder, is_untyped
+from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN, KnownFields, column_type
 from phantomdb.core.query.planning.rewrite import walk
-from phantomdb.core.tables.fields import DOCUMENT_COLUMN, KnownFields, column_type
 from phantomdb.core.values import ANY, JSON, TEXT, Kind, Type, array
 from phantomdb.frontends.sql.syntax.parse import Node, text_of
 
@@ -94,7 +94,7 @@ class FieldTargets:
             return builder.call("read document", [value]) if is_untyped(value) else builder.assign(
                 value, JSON, column.name, position)
         if isinstance(value, plan.Literal) and value.type.kind is Kind.JSON:
-            from phantomdb.core.query.functions.fields import floats
+            from phantomdb.core.functions.documents.fields import floats
             return plan.Literal(ANY, floats(value.value))
         is_text = isinstance(value, plan.Literal) and is_untyped(value)
         if is_text or (value.type.kind is Kind.DECIMAL and not _has_numerics(value)):

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core import values as v
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.objects import Domain, Table
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidParameterValue,
     UndefinedColumn,

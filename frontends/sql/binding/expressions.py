@@ -8,9 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from phantomdb.core.catalog.objects import VALUE_ID, Domain
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import COMPARISONS, is_untyped
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     FeatureNotSupported,
     IndeterminateDatatype,
@@ -19,11 +17,13 @@ from phantomdb.core.query.errors import (
     UndefinedColumn,
     WrongObjectType,
 )
-from phantomdb.core.query.planning.facts import VOLATILE, facts
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import COMPARISONS, is_untyped
+from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.query.planning.rewrite import transform
-from phantomdb.core.query.values.coercion import common_type, without_parameters
-from phantomdb.core.query.values.numbers import read_numeric
 from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, array
+from phantomdb.core.values.coercion import common_type, without_parameters
+from phantomdb.core.values.numbers import read_numeric
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, modifiers_of, name_of_type, type_of

@@ -4,11 +4,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
+from phantomdb.core import context
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DuplicateAlias,
     FeatureNotSupported,
     InsufficientPrivilege,
@@ -17,8 +17,9 @@ from phantomdb.core.query.errors import (
     UndefinedFunction,
     UndefinedTable,
 )
-from phantomdb.core.query.functions.registry import FunctionKind
-from phantomdb.core.query.planning.facts import ROUTINE, facts
+from phantomdb.core.functions.registry import FunctionKind
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.query.planning.rewrite import outputs, renumbered, transform
 from phantomdb.core.roles import Role
 from phantomdb.core.values import BIGINT, BYTES, DOUBLE, OID, Kind
@@ -350,7 +351,7 @@ class FromBinder:
 
     def _table_function(self, name: str, arguments: list[plan.Expression], alias: str, position: int | None
                         ) -> tuple[plan.TableFunction, list[plan.Column], list[str]]:
-        from phantomdb.core.query.functions.registry import resolve
+        from phantomdb.core.functions.registry import resolve
         if name == "unnest" and len(arguments) > 1:
             types = [argument.type.element for argument in arguments]
             if any(argument.type.kind is not Kind.ARRAY for argument in arguments):

@@ -15,9 +15,9 @@ from itertools import product
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import GroupingError, StatementTooComplex
-from phantomdb.core.query.planning.facts import SUBQUERY, facts
+from phantomdb.core.errors.statements import GroupingError, StatementTooComplex
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import SUBQUERY, facts
 from phantomdb.core.query.planning.rewrite import references, substitute, transform, walk
 from phantomdb.core.values import INT
 from phantomdb.frontends.sql.binding import clauses as c

@@ -5,8 +5,8 @@
 """
 from __future__ import annotations
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import UndefinedFunction
+from phantomdb.core.errors.statements import UndefinedFunction
+from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Node
 

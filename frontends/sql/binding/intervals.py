@@ -6,8 +6,8 @@ from __future__ import annotations
 
 import re
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.plans import plan
 from phantomdb.core.values import INTERVAL, TEXT
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Node

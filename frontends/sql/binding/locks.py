@@ -5,15 +5,15 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedTable
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedTable
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import transform, walk
 from phantomdb.core.values import BYTES
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.syntax.parse import Node
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.builder import Builder
+    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.from_clause import FromItem
 
 _WAITS = {"LockWaitBlock": plan.LockWait.WAIT, "LockWaitError": plan.LockWait.NOWAIT,

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import outputs
 from phantomdb.core.values import BOOL
 

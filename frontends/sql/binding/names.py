@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain, Schema, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     NotInThatState,
     UndefinedSchema,

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core import context
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.query import context
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.rows.evaluate import compile_expression
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.tables.rows import utc_now
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.from_clause import bind_moment
@@ -17,7 +17,7 @@ from phantomdb.frontends.sql.binding.queries import QueryBinder
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.syntax.parse import Statement
 
 

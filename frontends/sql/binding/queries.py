@@ -12,9 +12,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import is_untyped, type_of_all
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     DuplicateAlias,
     FeatureNotSupported,
@@ -22,6 +20,8 @@ from phantomdb.core.query.errors import (
     QueryError,
     SyntaxFailure,
 )
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import is_untyped, type_of_all
 from phantomdb.core.query.planning.rewrite import outputs
 from phantomdb.core.values import BIGINT, NUMERIC, Kind, Type
 from phantomdb.frontends.sql.binding import clauses as c

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
+from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, JSON, TEXT, Composite, Kind, Type, array
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.scope import NamedColumns
@@ -19,7 +19,7 @@ from phantomdb.frontends.sql.binding.set_returning import bind_set_call
 from phantomdb.frontends.sql.syntax.parse import Node
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.builder import Builder
+    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
     from phantomdb.frontends.sql.binding.names import Names
 

@@ -1,14 +1,20 @@
 """Rows as values: (a, b), ROW(a, b), a whole row by the name of its relation, and subqueries of several columns.
 
 Two rows that are written out are compared part by part. Any other row is one value of a composite type
-(core/query/values/records.py), whose NULL fields are equal to each other.
+(core/values/records.py), whose NULL fields are equal to each other.
 """
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import CannotCoerce, DatatypeMismatch, SyntaxFailure, UndefinedTable, WrongObjectType
+from phantomdb.core.errors.statements import (
+    CannotCoerce,
+    DatatypeMismatch,
+    SyntaxFailure,
+    UndefinedTable,
+    WrongObjectType,
+)
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, TEXT, Type, composed, record
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Relation

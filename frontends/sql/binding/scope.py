@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.dataclass import field as attribute
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import AmbiguousAlias, AmbiguousColumn, UndefinedColumn, UndefinedTable
+from phantomdb.core.errors.statements import AmbiguousAlias, AmbiguousColumn, UndefinedColumn, UndefinedTable
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import references
 from phantomdb.frontends.sql.syntax.hints import meant
 

@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure
-from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
 

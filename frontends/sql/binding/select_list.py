@@ -3,8 +3,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import AmbiguousColumn, InvalidColumnReference, SyntaxFailure, UndefinedTable
+from phantomdb.core.errors.statements import AmbiguousColumn, InvalidColumnReference, SyntaxFailure, UndefinedTable
+from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.rows import RowBinder

@@ -1,9 +1,9 @@
 """Set-returning functions in a SELECT list. Each call becomes a column, and queries.py joins the functions to FROM."""
 from __future__ import annotations
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported
-from phantomdb.core.query.functions.registry import FunctionKind, resolve
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.functions.registry import FunctionKind, resolve
+from phantomdb.core.plans import plan
 from phantomdb.core.values import array, record
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder

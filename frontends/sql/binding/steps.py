@@ -1,8 +1,8 @@
 """Steps that run before their statement: changes in WITH, and subqueries FOR UPDATE (changes/steps.py)."""
 from __future__ import annotations
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
+from phantomdb.core.plans import plan
 from phantomdb.core.values import array
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
 from phantomdb.frontends.sql.syntax.parse import Node, location_of

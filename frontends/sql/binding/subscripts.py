@@ -3,8 +3,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.plans import plan
 from phantomdb.core.values import INT, JSON, TEXT, Kind, Type
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Node, text_of

@@ -9,8 +9,8 @@ from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Column, Table, View
 from phantomdb.core.catalog.views import ShownRows, shown_rows, view_below
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedColumn
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedColumn
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.frontends.sql.binding.from_clause import FromItem
 from phantomdb.frontends.sql.binding.scope import NamedColumns

@@ -6,18 +6,18 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder, is_untyped
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidPrecedingOrFollowingSize,
     UndefinedObject,
     WindowingError,
 )
-from phantomdb.core.query.plan import BoundKind, FrameUnit
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder, is_untyped
+from phantomdb.core.plans.plan import BoundKind, FrameUnit
 from phantomdb.core.query.planning.rewrite import substitute
-from phantomdb.core.query.values.coercion import without_parameters
 from phantomdb.core.values import BIGINT, INTERVAL, Kind
+from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns

@@ -20,7 +20,7 @@ from phantomdb.core.catalog.partitions.definition import require_free_column
 from phantomdb.core.catalog.policies import with_conditions
 from phantomdb.core.catalog.spreading import set_spread
 from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
 from phantomdb.frontends.sql.binding.names import Relation
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions import filled

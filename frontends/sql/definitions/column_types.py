@@ -14,7 +14,7 @@ from phantomdb.core.catalog.objects import Check, Column, Index, IndexColumn, St
 from phantomdb.core.catalog.partitions.definition import require_free_column
 from phantomdb.core.catalog.triggers import uses_column
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query.errors import DatatypeMismatch, DependentObjects, QueryError, UndefinedObject
+from phantomdb.core.errors.statements import DatatypeMismatch, DependentObjects, QueryError, UndefinedObject
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, is_serial, name_of_type, stored_type

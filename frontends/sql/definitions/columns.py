@@ -16,7 +16,7 @@ from phantomdb.core.catalog.constraints import (
 )
 from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefinition
 from phantomdb.core.catalog.objects import Action, View
-from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
 from phantomdb.frontends.sql.binding.datatypes import domain_of, is_serial, stored_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x

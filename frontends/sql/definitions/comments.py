@@ -8,7 +8,7 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.objects import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query.errors import UndefinedColumn, UndefinedObject, UndefinedSchema, WrongObjectType
+from phantomdb.core.errors.statements import UndefinedColumn, UndefinedObject, UndefinedSchema, WrongObjectType
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.domains import find_domain
 from phantomdb.frontends.sql.definitions.enumerations import find_any_type

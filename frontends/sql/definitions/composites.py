@@ -9,7 +9,7 @@ from phantomdb.core.catalog.composites import columns_with, convert_column, obst
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.enumerations import replace_type
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DuplicateColumn,
     FeatureNotSupported,
     InvalidDefinition,

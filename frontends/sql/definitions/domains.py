@@ -10,8 +10,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.composites import composite_of
 from phantomdb.core.catalog.objects import VALUE_ID, Check, Domain
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedObject
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.datatypes import domain_of, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x

@@ -15,7 +15,7 @@ from phantomdb.core.catalog.enumerations import (
 )
 from phantomdb.core.catalog.functions import drop_composite
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query.errors import InvalidParameterValue, UndefinedObject, WrongObjectType
+from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedObject, WrongObjectType
 from phantomdb.core.values import Composite, Enumeration
 from phantomdb.frontends.sql.definitions.composites import find_composite
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, Column, Function, StoredExpression, Table
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported, InvalidObjectDefinition
-from phantomdb.core.query.functions.registry import Volatility, overloads, resolve
-from phantomdb.core.query.planning.facts import ROUTINE, facts
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidObjectDefinition
+from phantomdb.core.functions.registry import Volatility, overloads, resolve
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import compile_expression, is_immutable_cast
+from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.query.planning.rewrite import transform, walk
-from phantomdb.core.query.rows.evaluate import compile_expression, is_immutable_cast
 from phantomdb.core.values import ANY, Kind, Type, Value
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.clauses import Clause

@@ -9,7 +9,7 @@ from phantomdb.core.catalog import definition as d
 from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.objects import Column, Sequence
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.columns import IDENTITIES

@@ -26,17 +26,17 @@ from phantomdb.core.catalog.constraints import IndexDefinition, columns_named, c
 from phantomdb.core.catalog.definition import FLEXIBLE_FIELDS
 from phantomdb.core.catalog.objects import IndexColumn, StoredExpression, Table
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     QueryError,
     UndefinedColumn,
     UndefinedObject,
     WrongObjectType,
 )
-from phantomdb.core.query.values.intervals import read_interval
-from phantomdb.core.query.values.ordering import interval_key
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.intervals import read_interval
+from phantomdb.core.values.ordering import interval_key
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import check_collation
 from phantomdb.frontends.sql.definitions.nodes import (

@@ -8,9 +8,9 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import tables_of
 from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import DependentObjects, FeatureNotSupported
+from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.query.planning.rewrite import renumbered
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Clear, Fill, Work

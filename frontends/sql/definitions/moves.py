@@ -6,7 +6,7 @@ from phantomdb.core.catalog import definition as d
 from phantomdb.core.catalog.enumerations import replace_type
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedObject, UndefinedTable
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, UndefinedTable
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.domains import find_domain
 from phantomdb.frontends.sql.definitions.enumerations import find_any_type

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core.catalog.objects import Column, StoredExpression, Table
-from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
-from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of, part
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from typing import Any
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.catalog import definition as d
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue, SyntaxFailure
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, SyntaxFailure
 from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.definitions.nodes import option_integer, options

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.spreading import set_spread
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.syntax.extensions import SPREAD
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
 

@@ -29,9 +29,7 @@ from phantomdb.core.catalog.partitions.definition import emptied
 from phantomdb.core.catalog.partitions.tree import partition_of
 from phantomdb.core.catalog.system.extensions import EXTENSIONS
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DependentObjects,
     FeatureNotSupported,
     SyntaxFailure,
@@ -39,6 +37,8 @@ from phantomdb.core.query.errors import (
     UndefinedSchema,
     WrongObjectType,
 )
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.query.notices import Notice
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.names import Names
 

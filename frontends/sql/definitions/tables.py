@@ -33,18 +33,17 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.partitions.shown import as_table
 from phantomdb.core.catalog.work import Change, EndAtCommit
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidColumnReference,
     InvalidDefinition,
     InvalidParameterValue,
     WrongObjectType,
 )
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.rewrite import transform
-from phantomdb.core.query.values import coercion
 from phantomdb.core.tables.collections import compile_validator, validator_document
-from phantomdb.core.values import TEXT, Kind, Type, array
+from phantomdb.core.values import TEXT, Kind, Type, array, coercion
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -256,7 +255,7 @@ def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers:
 
 
 def _next_value(catalog: Catalog, sequence: int) -> plan.Expression:
-    from phantomdb.core.query.builder import Builder
+    from phantomdb.core.plans.builder import Builder
     of = catalog.sequence(sequence)
     builder = Builder()
     return builder.call("nextval", [builder.literal(f"{catalog.schema_by_id(of.schema).name}.{of.name}")])

@@ -12,15 +12,15 @@ from phantomdb.core.catalog.dependencies import tables_of
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table, View
 from phantomdb.core.catalog.views import is_updatable
 from phantomdb.core.catalog.work import Change, RebindView, RowWork
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DependentObjects,
     FeatureNotSupported,
     InvalidColumnReference,
     InvalidParameterValue,
     QueryError,
 )
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.query.planning.rewrite import references, renumbered, transform, walk
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.from_clause import read_as_of

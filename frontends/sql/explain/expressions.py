@@ -4,11 +4,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from phantomdb.core import context
 from phantomdb.core._ext.dataclass import fields
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.values.casts import to_text
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind
+from phantomdb.core.values.casts import to_text
 
 _BARE = {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL}
 

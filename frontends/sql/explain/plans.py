@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import plan
+from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.figures import FiguresCache
 from phantomdb.core.query.planning.optimizer import conjuncts

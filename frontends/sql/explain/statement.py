@@ -21,10 +21,11 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
+from phantomdb.core import context
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.errors import FeatureNotSupported, InvalidParameterValue
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue
+from phantomdb.core.plans import plan
 from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.tables.rows import TableStore

@@ -6,8 +6,8 @@ from phantomdb.core.catalog.objects import Bound, Partitioning, StoredExpression
 from phantomdb.core.catalog.partitions import bounds
 from phantomdb.core.catalog.partitions.definition import in_step, require_key
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import DatatypeMismatch, InvalidDefinition, InvalidObjectDefinition
+from phantomdb.core.errors.statements import DatatypeMismatch, InvalidDefinition, InvalidObjectDefinition
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import check_collation

@@ -9,12 +9,12 @@ from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.catalog.partitions import bounds, tree
 from phantomdb.core.catalog.system.oids import id_of, oid
+from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported
 from phantomdb.core.files.values import Batch
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import CheckViolation, FeatureNotSupported
-from phantomdb.core.query.planning.facts import facts
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import Evaluator, compile_expression
+from phantomdb.core.plans.facts import facts
 from phantomdb.core.query.planning.rewrite import transform
-from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
 from phantomdb.core.values import OID, Type, Value
 
 

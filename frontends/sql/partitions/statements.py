@@ -17,7 +17,7 @@ from phantomdb.core.catalog.partitions import definition as partitions
 from phantomdb.core.catalog.partitions import tree
 from phantomdb.core.catalog.system import objects
 from phantomdb.core.catalog.work import Change, TransferRows
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DependentObjects,
     FeatureNotSupported,
     InvalidObjectDefinition,

@@ -1,10 +1,10 @@
 """Binds the calls of users' functions. A plan names the function by its id, so a view or a default that stores the plan
-always runs the function's newest body (core/query/functions/routines.py)."""
+always runs the function's newest body (core/functions/routines.py)."""
 from __future__ import annotations
 
 from phantomdb.core.catalog.objects import Function
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import FeatureNotSupported, UndefinedFunction, WrongObjectType
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction, WrongObjectType
+from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, Type, row
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder

@@ -11,9 +11,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.functions import drop_function
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, FunctionParameter
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     AmbiguousFunction,
     DuplicateFunction,
     FeatureNotSupported,
@@ -25,6 +23,8 @@ from phantomdb.core.query.errors import (
     UndefinedTable,
     WrongObjectType,
 )
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import BIGINT, REGCLASS, TEXT, VOID, Type
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.binding.names import Names

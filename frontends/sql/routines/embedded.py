@@ -13,27 +13,28 @@ from functools import partial
 from operator import itemgetter
 from typing import Any
 
+from phantomdb.core import context
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.query import context, plan
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CardinalityViolation,
     FeatureNotSupported,
     QueryError,
     SyntaxFailure,
     UndefinedParameter,
 )
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, facts
 from phantomdb.core.query.fast.attempts import NeedsSession, needs_session
-from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, facts
 from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.query.planning.rewrite import substitute
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.rows.evaluate import compile_expression
-from phantomdb.core.query.session import StalePlan
+from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.values import BIGINT, BOOL, TEXT, Type, record
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder

@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     AssertFailure,
     FeatureNotSupported,
     NoActiveHandler,
@@ -15,8 +15,8 @@ from phantomdb.core.query.errors import (
     SyntaxFailure,
 )
 from phantomdb.core.query.notices import Notice
-from phantomdb.core.query.values.casts import output_text
 from phantomdb.core.values import BIGINT, TEXT, Type
+from phantomdb.core.values.casts import output_text
 from phantomdb.frontends.sql.routines.conditions import matches, sqlstate_of
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
 from phantomdb.frontends.sql.routines.frame import Frame, sql_value

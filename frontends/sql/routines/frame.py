@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.objects import VALUE_ID, Domain
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CheckViolation,
     DatatypeMismatch,
     NotInThatState,
@@ -20,12 +20,12 @@ from phantomdb.core.query.errors import (
     QueryError,
     UndefinedColumn,
 )
+from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
-from phantomdb.core.query.rows.evaluate import Evaluator, compile_expression
-from phantomdb.core.query.values.casts import caster, fields_of, output_text, record_of
-from phantomdb.core.query.values.coercion import Context, can_cast
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BOOL, TEXT, VOID, Composite, Type, array
+from phantomdb.core.values.casts import caster, fields_of, output_text, record_of
+from phantomdb.core.values.coercion import Context, can_cast
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 
 MAX_TURNS = 1_000_000                    # iterations of all loops in a call

@@ -17,12 +17,12 @@ from typing import Any, TypeVar
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.objects import Function
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import InvalidFunctionDefinition, QueryError, UndefinedParameter
-from phantomdb.core.query.planning.facts import CONTEXT, SUBQUERY, VOLATILE, WRITES, facts
+from phantomdb.core.errors.statements import InvalidFunctionDefinition, QueryError, UndefinedParameter
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, VOLATILE, WRITES, facts
 from phantomdb.core.query.planning.rewrite import outputs, references, transform, walk
-from phantomdb.core.query.values.coercion import Context, can_cast
 from phantomdb.core.values import BOOL, VOID, Type
+from phantomdb.core.values.coercion import Context, can_cast
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder

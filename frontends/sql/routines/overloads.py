@@ -7,18 +7,18 @@ from functools import partial
 from typing import NamedTuple
 
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
-from phantomdb.core.query import plan
-from phantomdb.core.query.builder import is_untyped
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     AmbiguousFunction,
     DatatypeMismatch,
     SyntaxFailure,
     UndefinedFunction,
     UndefinedObject,
 )
-from phantomdb.core.query.functions.registry import resolve
-from phantomdb.core.query.values.coercion import Context, can_cast, category, is_preferred, same_shape
+from phantomdb.core.functions.registry import resolve
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import is_untyped
 from phantomdb.core.values import REGCLASS, Kind, Type
+from phantomdb.core.values.coercion import Context, can_cast, category, is_preferred, same_shape
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines.signature import Signature, signature_of

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from phantomdb.core._ext.text import sql_text
-from phantomdb.core.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedObject
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_moment
 from phantomdb.frontends.sql.syntax.parse import Node, parsed

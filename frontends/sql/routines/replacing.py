@@ -14,8 +14,8 @@ from phantomdb.core.catalog.definition import views_over
 from phantomdb.core.catalog.functions import calls
 from phantomdb.core.catalog.objects import Domain, Function, IndexState, StoredExpression, Table, Trigger, View
 from phantomdb.core.catalog.work import BuildIndex, Change, DropRange, RebindView, RowWork
-from phantomdb.core.query.builder import Builder
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder

@@ -1,6 +1,6 @@
 """Runs functions, procedures, triggers and DO. A body is compiled once, and all sessions of a database share that.
 
-The session is already inside the statement that calls it (core/query/session_routines.py).
+The session is already inside the statement that calls it (core/query/sessions/routines.py).
 """
 from __future__ import annotations
 
@@ -8,11 +8,10 @@ from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from typing import Any, NamedTuple
 
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import Function, Table, Trigger
 from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     InvalidFunctionDefinition,
     NoReturn,
@@ -22,6 +21,7 @@ from phantomdb.core.query.errors import (
 )
 from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.result import Result
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import BOOL, INT, OID, TEXT, VOID, Type, array, composed
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding import clauses as c

@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function
-from phantomdb.core.query.errors import QueryError, UndefinedObject
-from phantomdb.core.query.values.coercion import without_parameters
+from phantomdb.core.errors.statements import QueryError, UndefinedObject
 from phantomdb.core.values import VOID, Type, array, composed, record
+from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.syntax.parse import split
 
 

@@ -13,8 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from phantomdb.core.bounded import Bounded
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CaseNotFound,
     ConstantAssigned,
     DatatypeMismatch,
@@ -27,6 +26,7 @@ from phantomdb.core.query.errors import (
     UndefinedObject,
 )
 from phantomdb.core.query.result import Result
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import INT, TEXT, Type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines import exceptions

@@ -6,13 +6,13 @@ from functools import partial
 from phantomdb.core.catalog import triggers
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidObjectDefinition,
     UndefinedFunction,
     WrongObjectType,
 )
+from phantomdb.core.plans import plan
 from phantomdb.core.values import TEXT
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.definitions import expressions as x

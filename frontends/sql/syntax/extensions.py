@@ -21,7 +21,7 @@ from collections.abc import Container
 
 from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.text import sql_text
-from phantomdb.core.query.errors import SyntaxFailure, UndefinedParameter
+from phantomdb.core.errors.statements import SyntaxFailure, UndefinedParameter
 
 MAX_PARAMETERS = 65_535
 # Marks placeholders in names and texts for the parser; statements that have such may not contain it.

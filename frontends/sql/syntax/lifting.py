@@ -16,8 +16,8 @@ from decimal import Decimal
 from typing import Any
 
 from phantomdb.core._ext.text import sql_text
-from phantomdb.core.bounded import Bounded
-from phantomdb.core.query.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.sql.parameters import (
     PLAIN,
     Parameters,

@@ -20,7 +20,7 @@ from typing import Any
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core._ext.text.deep_calls import call_on_stack
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CharacterNotInRepertoire,
     QueryError,
     StatementTooComplex,

@@ -19,11 +19,7 @@ from contextvars import ContextVar
 from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.objects import View
-from phantomdb.core.files.batches import batches_of
-from phantomdb.core.files.export import appearing, export, write
-from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, spooled
-from phantomdb.core.files.load import load_batches
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     FeatureNotSupported,
     InvalidParameterValue,
@@ -31,6 +27,10 @@ from phantomdb.core.query.errors import (
     SyntaxFailure,
     UndefinedColumn,
 )
+from phantomdb.core.files.export import appearing, export, write
+from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, spooled
+from phantomdb.core.files.formats.batches import batches_of
+from phantomdb.core.files.loading.load import load_batches
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.binding.names import table_of
@@ -41,7 +41,7 @@ from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, p
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.files.source import Form
+    from phantomdb.core.files.detection.source import Form
     from phantomdb.core.files.values import Batch
     from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -184,7 +184,7 @@ def check_file(file: Any) -> None:
 
 def _form_of(nodes: list[Node]) -> Form | None:
     """What the options say of a file whose format is detected (FORMAT auto and excel). None: they define the format."""
-    from phantomdb.core.files.source import Form
+    from phantomdb.core.files.detection.source import Form
     kind = next((text_of_constant(node["DefElem"]["arg"]) for node in nodes
                  if node["DefElem"]["defname"] == "format" and "arg" in node["DefElem"]), "text").lower()
     if kind not in ("auto", "excel"):
@@ -204,7 +204,7 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
     detected = _form_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and form.kind == "jsonl":
-        from phantomdb.core.files.source import Form
+        from phantomdb.core.files.detection.source import Form
         detected = Form("jsonl")
     if detected is not None:
         if "whereClause" in node or isinstance(named, View):
@@ -224,9 +224,9 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
         raise UndefinedColumn(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
     with nesting_checked():
         if form.kind == "binary":
-            from phantomdb.core.files import binary_files
+            from phantomdb.core.files.formats import binary
             names: Sequence[str] = wanted
-            batches = binary_files.batches(path, names, _types(table, names), form.encoding)
+            batches = binary.batches(path, names, _types(table, names), form.encoding)
         else:
             names, batches = batches_of(path, form, wanted, bool(columns))
         batches = _filtered(sql, statement, table, names, batches)

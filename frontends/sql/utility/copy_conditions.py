@@ -5,10 +5,10 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.files.values import Batch
-from phantomdb.core.query.errors import FeatureNotSupported
-from phantomdb.core.query.planning.facts import facts
-from phantomdb.core.query.rows.evaluate import compile_expression
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import facts
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.definitions.expressions import Columns

@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from typing import Any, cast
 
 from phantomdb.core._ext.values import document
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     CursorNotScrollable,
     DuplicateCursor,
     FeatureNotSupported,
@@ -22,7 +22,7 @@ from phantomdb.core.query.errors import (
     UndefinedCursor,
 )
 from phantomdb.core.query.result import Result, Row, RowStream, result_of
-from phantomdb.core.query.vector.arrow_values import encoder, item_decoder
+from phantomdb.core.query.vector.arrow.values import encoder, item_decoder
 from phantomdb.core.query.vector.values import is_document
 from phantomdb.core.query.workspace import TemporaryRows, Workspace
 from phantomdb.core.values import Type

@@ -3,10 +3,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from phantomdb.core.query.builder import type_of_value
-from phantomdb.core.query.errors import DuplicateStatement, SyntaxFailure, UndefinedStatement
+from phantomdb.core.errors.statements import DuplicateStatement, SyntaxFailure, UndefinedStatement
+from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.values.casts import caster
+from phantomdb.core.values.casts import caster
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.parameters import Parameters

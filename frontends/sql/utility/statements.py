@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import ForeignKey, Index, Table
-from phantomdb.core.query.errors import (
+from phantomdb.core.errors.statements import (
     ActiveTransaction,
     FeatureNotSupported,
     NoActiveTransaction,

@@ -36,7 +36,7 @@ from phantomdb.protocol.servers import Target
 
 if TYPE_CHECKING:
     from phantomdb.client.awaited.documents import AsyncCollection, AsyncDocuments
-    from phantomdb.core.query.live import LiveUpdate
+    from phantomdb.core.query.live.queries import LiveUpdate
     from phantomdb.core.storage.feed import Batch
     from phantomdb.core.tables.changes import RowBatch
 

@@ -17,14 +17,14 @@ from collections.abc import Callable
 from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from phantomdb.core.query.errors import StatementCancelled, StatementTimeout
-from phantomdb.core.stopping import thread
+from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
+from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.errors import ConnectionLost, Overloaded, described
 from phantomdb.server.admission.authentication import LOCAL, Caller
 from phantomdb.server.admission.turns import Turn
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.cancellation import Cancellation
+    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.limits import Limits
     from phantomdb.server.admission.quotas import Place

@@ -12,10 +12,10 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
+from phantomdb.core.backups.point_in_time import everything_at
 from phantomdb.core.database import Database
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.options import Options
-from phantomdb.core.restore import everything_at
 from phantomdb.core.storage.file_names import CURRENT, NODE, is_ours
 
 FILE_NAME = "OUTDATED"

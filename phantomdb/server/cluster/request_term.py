@@ -6,14 +6,14 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown, NotLeader
-from phantomdb.core.query.errors import StatementCancelled
+from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
-    from phantomdb.core.query.cancellation import Cancellation
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.core.support.cancellation import Cancellation
 
 
 class _Effects:

@@ -9,7 +9,7 @@ import pyarrow as pa
 import pyarrow.compute
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.query.errors import NumericTooWide
+from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.query.vector import values
 from phantomdb.core.values import Kind, Type
 

@@ -14,8 +14,8 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, PhantomError
-from phantomdb.core.query.cancellation import Cancellation
-from phantomdb.core.query.errors import InvalidTransactionState, StatementCancelled, UndefinedDatabase
+from phantomdb.core.errors.statements import InvalidTransactionState, StatementCancelled, UndefinedDatabase
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol import flight_sql
 from phantomdb.protocol.errors import ConnectionLost, Unauthorized
 from phantomdb.server.admission.client import Client, Kind, Origin
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core.database import Database
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.home import Home

@@ -9,9 +9,9 @@ from typing import IO, TYPE_CHECKING
 import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
-from phantomdb.core.files.load import load, new_table
-from phantomdb.core.query.errors import DuplicateTable, FeatureNotSupported, InsufficientPrivilege, UndefinedTable
-from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.errors.statements import DuplicateTable, FeatureNotSupported, InsufficientPrivilege, UndefinedTable
+from phantomdb.core.files.loading.load import load, new_table
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.syntax.parse import CHANGES
 from phantomdb.protocol import flight_sql
@@ -19,7 +19,7 @@ from phantomdb.server.flight.batches import checked
 from phantomdb.server.flight.prepared import Request, only_statement, rows_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.server.flight.calls import Call
 
 MEMORY_BYTES = 8 << 20                   # of an upload; more goes to a temporary file

@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
-from phantomdb.core.query.errors import QueryError
-from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.version import __version__
 from phantomdb.frontends.sql import descriptions
 from phantomdb.frontends.sql.syntax.parse import split
 from phantomdb.server.flight.batches import schema_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol.flight_sql import Message
 
 _TEXT = pa.string()

@@ -15,9 +15,14 @@ import pyarrow as pa
 from pyarrow import flight
 
 from phantomdb.core.errors import GroupUnavailable, InvalidArgument, NotLeader, PhantomError
-from phantomdb.core.query.errors import FeatureNotSupported, InsufficientPrivilege, StatementCancelled, StatementTimeout
-from phantomdb.core.sqlstates import sqlstate_of
-from phantomdb.core.stopping import waiting
+from phantomdb.core.errors.sqlstates import sqlstate_of
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    StatementCancelled,
+    StatementTimeout,
+)
+from phantomdb.core.support.stopping import waiting
 from phantomdb.protocol import flight_sql
 from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized
 from phantomdb.server.admission.client import Kind

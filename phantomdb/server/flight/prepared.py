@@ -9,7 +9,7 @@ import msgspec
 import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.query.errors import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.values import Interval
 from phantomdb.frontends.sql import descriptions
 from phantomdb.frontends.sql.syntax.parse import Statement, split
@@ -17,7 +17,7 @@ from phantomdb.protocol import flight_sql
 from phantomdb.server.flight.batches import checked, schema_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.parameters import Parameters
     from phantomdb.server.flight.calls import Call
 

@@ -18,12 +18,12 @@ import msgspec
 import pyarrow as pa
 
 from phantomdb.core.errors import SnapshotTooOld
-from phantomdb.core.query import plan
-from phantomdb.core.query.errors import InsufficientPrivilege, InvalidCursorState
+from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidCursorState
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import VOLATILE, traits_of
 from phantomdb.core.query.planning import slices
-from phantomdb.core.query.planning.facts import VOLATILE, traits_of
-from phantomdb.core.query.values.parameters import own_values
 from phantomdb.core.storage.transactions import KeyTransaction
+from phantomdb.core.values.parameters import own_values
 from phantomdb.protocol import flight_sql
 from phantomdb.server.flight.batches import batches_of, pieces_of, schema_of
 from phantomdb.server.flight.calls import Call
@@ -33,7 +33,7 @@ from phantomdb.server.flight.tickets import Held, Slice
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.parameters import Parameters
     from phantomdb.frontends.sql.syntax.parse import Statement
 

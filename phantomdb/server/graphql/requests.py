@@ -4,7 +4,7 @@
     subscription        a session that stays; a few threads read for all         -> results, as long as it lasts
 
 A subscriber that does not read costs nothing meanwhile: its next result is computed once it has taken the last one, and
-covers all that happened in between (core/tables/live.py).
+covers all that happened in between (live/hub.py).
 """
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from phantomdb.core.tables.subscription import Subscription
 from phantomdb.server.failures import RequestError, code_of, encodable
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription
     from phantomdb.frontends.graphql.limits import Limits
     from phantomdb.server.admission.authentication import Caller

@@ -20,7 +20,7 @@ import msgspec
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.errors import StatementCancelled
+from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.client import OK

@@ -11,7 +11,7 @@
     placement.py whether its calls may run at this node
     sessions.py  the sessions that outlive connections, and their receipts (receipts.py)
     unreadable.py  its messages that are damaged or too large
-    wire_peer.py  a connection that speaks MongoDB's protocol instead (wire_node.py), or a plug-in's (plugins.py)
+    mongo/     a connection that speaks MongoDB's protocol instead, or a plug-in's (plugins.py)
     hosting.py the server as such a plug-in sees it
     shared.py  the process that serves a folder to the programs of one machine
 

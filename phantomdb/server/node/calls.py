@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb import __version__
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, NotLeader, SnapshotClosed
-from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.session_state import require
+from phantomdb.core.query.sessions.state import require
 from phantomdb.core.roles import Role, role_named
-from phantomdb.core.stopping import thread
 from phantomdb.core.storage.transactions import ISOLATIONS
+from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.answers import (
     MESSAGE_BYTES_MAX,
     VERSION,
@@ -51,7 +51,7 @@ from phantomdb.server.node.streams import Stream, opened
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.core.query.planning.routes import Route
-    from phantomdb.core.shortcuts import Reason
+    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.protocol._ext.quick_answers import QuickAnswers
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.replication import Replica
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.query.fast.statements import FastChange
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol._ext.quick_answers import QuickAnswers
 
 ALONE_ROUNDS = 20                        # polls with one active client, after which it counts as the only one

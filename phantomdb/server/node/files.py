@@ -18,7 +18,7 @@ from phantomdb.protocol.errors import FileLost
 from phantomdb.server.node.script_files import ScriptFiles
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 FILES_MAX = 10                           # of one connection at a time
 DOWNLOADED_BYTES_MAX = 256 << 20         # per call, like the limit of a client's message
@@ -148,15 +148,15 @@ class FileCalls:
         """`data`: an Arrow stream, or the uploaded file that has it."""
         import pyarrow as pa
 
-        from phantomdb.core.files.load import load
+        from phantomdb.core.files.loading.load import load
         with self._uploaded(data) if isinstance(data, int) else contextlib.nullcontext(data) as source:
             return Done(load(self.session, table, pa.ipc.open_stream(source), columns, schema=schema))
 
     def call_import(self, number: int, job: dict[str, Any]) -> Answer:
         """Like `phantomdb import`."""
+        from phantomdb.core.files.detection.source import Form
         from phantomdb.core.files.importing import Import, Importer, Quiet
         from phantomdb.core.files.names import Name
-        from phantomdb.core.files.source import Form
         with self._uploaded(number) as file:
             path = f"/proc/self/fd/{file.fileno()}"
             task = Import(**{**job, "path": path, "form": Form(**job["form"]), "name": Name(*job["name"])})

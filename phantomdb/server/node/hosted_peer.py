@@ -11,12 +11,12 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown
-from phantomdb.server.node.wire_peer import Conversation, WirePeer
+from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.core.frontend_types import HostedFrontend
+    from phantomdb.core.frontends.interfaces import HostedFrontend
     from phantomdb.core.storage.transactions import Obstacle
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.hosting import NodeHost

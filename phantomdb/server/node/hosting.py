@@ -1,4 +1,4 @@
-"""The server as a plug-in's conversation sees it: the Host of core/frontend_types.py."""
+"""The server as a plug-in's conversation sees it: the Host of core/frontends/interfaces.py."""
 from __future__ import annotations
 
 import logging
@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core._ext.storage.open_commits import end_commit, log_commit
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
-from phantomdb.core.query.cancellation import Cancellation
-from phantomdb.core.query.errors import StatementCancelled, UndefinedDatabase
+from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.node.changes import DeferredCommit
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
-    from phantomdb.core.frontend_types import RequestKind, Scram
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.frontends.interfaces import RequestKind, Scram
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.core.storage.transactions import Obstacle
     from phantomdb.server.admission.client import Client

@@ -21,27 +21,27 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.storage.files import forbid_disk_reads
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.frontend_types import FIRST_BYTES, HostedFrontend
 from phantomdb.core.frontends import frontend
-from phantomdb.core.machine import processor_count
-from phantomdb.core.stopping import thread
+from phantomdb.core.frontends.interfaces import FIRST_BYTES, HostedFrontend
+from phantomdb.core.support.machine import processor_count
+from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ask_whether_alive
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.client import Origin
 from phantomdb.server.node import gate
 from phantomdb.server.node.hosted_peer import HostedPeer
+from phantomdb.server.node.mongo.peer import WirePeer
 from phantomdb.server.node.peer import Peer
 from phantomdb.server.node.polling import EagerPoll
 from phantomdb.server.node.sending import RECEIVED_BYTES
 from phantomdb.server.node.server_state import ServerState
-from phantomdb.server.node.wire_peer import WirePeer
 
 if TYPE_CHECKING:
     import ssl
 
     from phantomdb.core.database import Database
-    from phantomdb.core.frontend_types import WireFrontend
+    from phantomdb.core.frontends.interfaces import WireFrontend
     from phantomdb.server.cluster.home import Home
     from phantomdb.server.keys import KeyRing
 

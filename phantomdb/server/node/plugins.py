@@ -3,15 +3,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query import context
-from phantomdb.core.query.cancellation import Cancellation
+from phantomdb.core import context
+from phantomdb.core.support.cancellation import Cancellation
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from phantomdb.core.errors import PhantomError
-    from phantomdb.core.frontend_types import Connection, HostedFrontend, WireFrontend
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.frontends.interfaces import Connection, HostedFrontend, WireFrontend
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.hosting import NodeHost
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class PluginConversation:
-    """A Conversation of wire_peer.py. Where its messages begin and end is not known here, so each piece that arrives
+    """A Conversation of mongo/peer.py. Where its messages begin and end is not known here, so each piece that arrives
     counts as a request, and all bytes since the last answer count as one message. A request that the admission refuses
     ends the connection."""
 
@@ -92,7 +92,7 @@ class PluginConversation:
 
 
 class HostedConversation:
-    """A Conversation of wire_peer.py for a plug-in that knows its messages, and runs its requests through a Host."""
+    """A Conversation of mongo/peer.py for a plug-in that knows its messages, and runs its requests through a Host."""
 
     def __init__(self, host: NodeHost, plugin: HostedFrontend) -> None:
         self._host, self._own = host, plugin.converse(host)

@@ -32,7 +32,7 @@ from phantomdb.protocol.values import packed, unpacked
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.database import Database
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.core.storage.transactions import KeyTransaction
 

@@ -7,7 +7,7 @@ from phantomdb.core.query.fast.statements import FastChange, FastRead
 from phantomdb.core.query.planning.routes import Route, is_routed, route_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.frontend import SqlSession
     from phantomdb.server.cluster.member import Member
 

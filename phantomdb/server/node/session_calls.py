@@ -3,17 +3,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, TransactionClosed
-from phantomdb.core.query.cancellation import Cancellation
 from phantomdb.core.roles import CLAIMS
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.answers import Answer, Done, State
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.node.files import FileCalls
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
-    from phantomdb.core.query.session import Savepoint, Session
+    from phantomdb.core.query.sessions.session import Savepoint, Session
     from phantomdb.core.transactions import Transaction
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.receipts import Receipts

@@ -16,8 +16,8 @@ from phantomdb.protocol.types import type_to_wire
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.notifications.messages import Notification
-    from phantomdb.core.query.live import LiveUpdate
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.live.queries import LiveUpdate
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.changes import RowBatch
 
 LOOK_S = 1.0                             # how soon a watch notices that it was closed

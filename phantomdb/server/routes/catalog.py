@@ -12,13 +12,13 @@ from phantomdb.core.catalog.references import path_of, relations_from
 from phantomdb.core.catalog.system.definitions import index_definition, trigger_definition
 from phantomdb.core.catalog.system.written import default_of, index_part
 from phantomdb.core.errors import GroupUnavailable
-from phantomdb.core.query.functions.quoting import quote_ident
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.query.planning.counts import row_count
 from phantomdb.server.routes.json_values import encode
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 
 class CatalogColumn(msgspec.Struct, omit_defaults=True):

@@ -30,7 +30,7 @@ from phantomdb.server.routes.pages import Pages
 from phantomdb.server.routes.streams import Pieces, streamed, wanted
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 _OPTIONS = json_util.JSONOptions(json_mode=json_util.JSONMode.RELAXED, uuid_representation=UuidRepresentation.STANDARD)
 _OBJECT_ID = re.compile(r"[0-9a-f]{24}", re.IGNORECASE)

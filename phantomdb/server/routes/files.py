@@ -7,7 +7,7 @@ from typing import IO, Any, Literal
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core.query.session import Session
+from phantomdb.core.query.sessions.session import Session
 from phantomdb.server.failures import WrongMediaType
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
@@ -58,9 +58,9 @@ async def post(call: Call[None]) -> Response:
 
 
 def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
+    from phantomdb.core.files.detection.source import Form
     from phantomdb.core.files.importing import Import, Importer, Quiet
     from phantomdb.core.files.names import Name
-    from phantomdb.core.files.source import Form
     session.require_writing("load files")
     form = Form(upload.format, upload.delimiter, None, upload.null, upload.header, upload.encoding, upload.skip,
                 upload.decimal, upload.dates, upload.sheet)

@@ -11,9 +11,9 @@ from typing import Any
 
 import msgspec
 
-from phantomdb.core.query.values.casts import to_text
-from phantomdb.core.query.values.json import write_json
 from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.casts import to_text
+from phantomdb.core.values.json import write_json
 
 Row = Sequence[Any]
 _encoder = msgspec.json.Encoder(decimal_format="number")

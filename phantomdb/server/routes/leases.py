@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Literal
 
 from starlette.requests import Request
 
-from phantomdb.core.bounded import Bounded
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.server.callers import ADDRESS
 from phantomdb.server.failures import NotFound, RequestError
 from phantomdb.server.node.receipts import TokenReceipt
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.admission.quotas import Place, Quota

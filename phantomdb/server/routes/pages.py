@@ -23,7 +23,7 @@ from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.service import Flow, left
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.server.admission.authentication import Caller
 
 FIRST_BATCH = 8                          # items encoded at first; later as many as their size allows

@@ -12,8 +12,8 @@ from typing import IO, TYPE_CHECKING, Any, TypeVar, cast
 import msgspec
 from starlette.responses import Response
 
+from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.files.export import write as transfer
-from phantomdb.core.query.errors import InvalidTransactionState
 from phantomdb.server.routes.json_values import converted, encode, lines
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
@@ -21,7 +21,7 @@ from phantomdb.server.routes.streams import BATCH_ROWS, FORMS, Pieces, streamed,
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 T = TypeVar("T")
 

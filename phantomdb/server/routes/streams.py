@@ -22,7 +22,7 @@ from phantomdb.server.routes.operations import Call
 from phantomdb.server.service import Flow, left
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
 
 log = logging.getLogger("phantomdb.server")
 BATCH_ROWS = 1000                        # written at a time

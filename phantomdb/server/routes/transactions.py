@@ -15,7 +15,7 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.query.errors import QueryError, TransactionAborted
+from phantomdb.core.errors.statements import QueryError, TransactionAborted
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.server import failures
 from phantomdb.server.failures import NotFound
@@ -24,7 +24,7 @@ from phantomdb.server.routes.operations import Call, HttpOperation, json_respons
 from phantomdb.server.service import left
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.session import Session
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.server.routes.leases import Lease, Outcome
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import jwt
 import msgspec
 
-from phantomdb.core.bounded import Bounded
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.users.key_set import SigningKey, key_set

@@ -1,0 +1,157 @@
+"""What functions can read of their statement and session: now(), current_user, the time zone, sequences.
+
+The executor sets the context while a statement runs (`use`). Functions read it with `current()`; immutable ones never
+do. Threads of other libraries do not inherit it, so vector/functions.py passes it on.
+"""
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any, Protocol
+
+from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.core.roles import AnyRole, Role
+from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.values.time_zones import zone_named
+
+if TYPE_CHECKING:
+    from random import Random
+
+    from phantomdb.core.values import Type
+
+POSTGRESQL_VERSION = "15.0"              # the version whose rules we follow, which clients check
+
+
+class Sequences(Protocol):
+    """Sequences by their names as written in the call, in the catalog and transaction of the statement."""
+
+    def next_value(self, name: str) -> int: ...
+    def current_value(self, name: str) -> int: ...
+    def state(self, sequence: int, *others: str) -> tuple[int, int, bool]: ...
+    def last_value(self) -> int: ...
+    def set_value(self, name: str, value: int, is_called: bool) -> int: ...
+
+
+class NoSequences:
+    """The sequences outside a database: there are none."""
+
+    def next_value(self, name: str) -> int:
+        raise UndefinedObject(f'relation "{name}" does not exist')
+
+    def current_value(self, name: str) -> int:
+        raise UndefinedObject(f'relation "{name}" does not exist')
+
+    def state(self, sequence: int, *others: str) -> tuple[int, int, bool]:
+        return 0, 0, False
+
+    def last_value(self) -> int:
+        raise UndefinedObject("lastval is not yet defined in this session")
+
+    def set_value(self, name: str, value: int, is_called: bool) -> int:
+        raise UndefinedObject(f'relation "{name}" does not exist')
+
+
+class Locks(Protocol):
+    """Advisory locks. One or two `numbers` identify a lock."""
+
+    def take(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool: ...
+    def give_back(self, numbers: tuple[int, ...], *, is_shared: bool) -> bool: ...
+    def give_back_all(self) -> None: ...
+
+
+class Routines(Protocol):
+    """Runs the functions that users define."""
+
+    @property
+    def trigger_depth(self) -> int: ...
+
+    def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+             ) -> Any:
+        """The function's value; with `columns`, the list of its rows, which have these types."""
+
+
+class Configuration(Protocol):
+    """The settings of a session, which its frontend keeps. `name` is in lower case."""
+
+    text: str                                                # the last text that the client sent
+    chance: Random | None                                    # the generator that setseed() has seeded
+
+    def show(self, name: str) -> str | None:
+        """None: there is no such setting."""
+
+    def all(self) -> Iterable[tuple[str, str, str]]:
+        """(name, value, meaning) of each."""
+
+    def change(self, name: str, value: str, is_local: bool) -> str:
+        """Changes a setting and returns its new value. UndefinedObject, InvalidParameterValue, FeatureNotSupported."""
+
+    def listed(self, table: str) -> Iterable[Mapping[str, object]]:
+        """The rows of pg_cursors or pg_prepared_statements."""
+
+    def resolved(self, owner: Any, expression: str | None = None) -> str:
+        """The text of a view's query, or an expression of `owner`, an object of the catalog, with names that the
+        present search path finds."""
+
+
+def _utc_now() -> datetime.datetime:
+    return datetime.datetime.now(datetime.UTC)
+
+
+@dataclass(frozen=True, slots=True)
+class StatementContext:
+    """One statement's view of its session. Moments are in UTC."""
+
+    now: datetime.datetime = field(default_factory=_utc_now)                 # start of the transaction
+    statement_started: datetime.datetime | None = None                       # None: the same as `now`
+    timezone: str = "UTC"                                                    # a name that values/time_zones.py knows
+    user: str = "phantomdb"
+    session_user: str | None = None                                          # None: the same as `user`
+    role: AnyRole = Role.ADMIN                                               # whose rights apply
+    database: str = "main"
+    search_path: tuple[str, ...] = ("public",)
+    process_id: int = 0                                                      # of the session, as clients see it
+    configuration: Configuration | None = None
+    sequences: Sequences = field(default_factory=NoSequences)
+    locks: Locks | None = None
+    routines: Routines | None = None
+    catalog: object | None = None                                            # a Catalog, for functions/catalog.py
+    measure: Callable[[Any], tuple[float, float]] | None = None              # estimates (rows, row bytes) of a Table
+    cancellation: Cancellation | None = None
+    caller: tuple[Any, Any] | None = None                                    # session and rows, for core/activity/
+
+    def check(self) -> None:
+        """Long-running code calls this every so many rows. StatementCancelled, StatementTimeout."""
+        if self.cancellation is not None:
+            self.cancellation.check()
+
+    @property
+    def zone(self) -> datetime.tzinfo:
+        return zone_named(self.timezone)
+
+
+_current: ContextVar[StatementContext | None] = ContextVar("statement", default=None)
+enter, leave = _current.set, _current.reset      # `use` in two calls, for the shortest statements
+running = _current.get                           # current(), but None outside a statement
+
+
+def current() -> StatementContext:
+    """The context of the running statement; outside a statement, the defaults with the current time."""
+    context = _current.get()
+    return StatementContext() if context is None else context
+
+
+class use:                               # noqa: N801 - named as in contextlib; a class costs a third of a generator
+    """Makes `context` the current one inside a `with` block."""
+
+    __slots__ = ("_context", "_token")
+
+    def __init__(self, context: StatementContext) -> None:
+        self._context = context
+
+    def __enter__(self) -> None:
+        self._token = _current.set(self._context)
+
+    def __exit__(self, *_: object) -> None:
+        _current.reset(self._token)

@@ -1,0 +1,1 @@
+"""A reader of batches of rows for each format of files."""

@@ -1,0 +1,54 @@
+"""Reads a file of a stated format as batches of rows, for COPY. source.py detects formats that are not stated.
+
+Bounded memory: a file is read in blocks of a few MiB. Text and CSV give columns of text, read by pyarrow.
+
+Two things go beyond PostgreSQL. An extra empty field at the end of a line is ignored (`1|a|` for two columns), because
+the files of TPC-H end each line with the delimiter. In a CSV file of more than one column, empty lines are skipped (and
+not counted in messages).
+"""
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from phantomdb.core.errors.statements import CharacterNotInRepertoire
+from phantomdb.core.files.detection.encodings import wide_encoding
+from phantomdb.core.files.files import FileFormat, Report, opened
+from phantomdb.core.files.values import Batch
+
+
+def batches_of(path: str, form: FileFormat, names: Sequence[str], is_named: bool, report: Report | None = None
+               ) -> tuple[Sequence[str], Iterator[Batch]]:
+    """(columns, rows) of a file. Text and CSV are matched by position, other formats by name: these return only the
+    columns that the file has, unless `is_named`. `report` is called with the bytes read so far. BadFileFormat,
+    CharacterNotInRepertoire, UndefinedColumn."""
+    if form.kind in ("text", "csv", "jsonl"):
+        require_narrow(path)
+    if form.kind == "text":
+        from phantomdb.core.files.formats.text import TextFile
+        return names, TextFile(path, form, names).batches(report)
+    if form.kind == "csv":
+        from phantomdb.core.files.formats.csv import batches
+        return names, batches(path, form, names, report)
+    if form.kind == "jsonl":
+        from phantomdb.core.files.formats import json
+        return names, json.batches(path, names, report)
+    from phantomdb.core.files.formats import columnar
+    return columnar.batches(path, form.kind, names, is_named, report)
+
+
+def require_narrow(path: str) -> None:
+    """CharacterNotInRepertoire: the file is in UTF-16 or UTF-32."""
+    with opened(path) as file:
+        if encoding := wide_encoding(file.read(4096)):
+            raise CharacterNotInRepertoire(f"the file is in {encoding.upper()}, which only FORMAT auto reads")
+
+
+def header_of(path: str, form: FileFormat) -> list[str]:
+    """The fields of the first line of a text or CSV file. BadFileFormat."""
+    if form.kind == "csv":
+        from phantomdb.core.files.formats.csv import first_record
+        fields = first_record(path, form)
+    else:
+        with opened(path) as file:
+            fields = file.readline().decode(form.encoding, "replace").strip("\ufeff\r\n").split(form.delimiter)
+    return fields[:-1] if len(fields) > 1 and fields[-1] == "" else fields

@@ -1,0 +1,1 @@
+"""Writes batches of rows into a table."""

@@ -1,0 +1,468 @@
+"""Loading many rows: what COPY and Database.load() do.
+
+    batches -> rows in Arrow columns (whole_rows.py)  -> insert   through TableWriter, in the transaction
+               or Python's values (values.py)         -> ingest   keys and records sorted, made tables at once
+
+A transaction holds its writes in memory, so it has a limit. A session without an open transaction may load more into an
+empty table: rows and index entries are written as finished tables of the store, bypassing log and memtable, and appear
+all at once (storage/ingest.py). At that moment, while commits wait, the load checks that the table and the parents of
+its foreign keys have not changed since it began; otherwise it fails and leaves nothing. A cluster node shares its log
+with the others and cannot ingest tables, so there a load is one large transaction; or several, until the cluster's
+upgrade is finalized.
+"""
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from itertools import chain
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core._ext.rows.arrow_writer import encode_rows, insert_rows
+from phantomdb.core._ext.rows.packed_pairs import DistinctPairs
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
+from phantomdb.core.catalog.objects import Column, Table
+from phantomdb.core.catalog.storage import fence_key
+from phantomdb.core.errors import LimitExceeded, PhantomError, RetryableConflict
+from phantomdb.core.errors.statements import (
+    DatatypeMismatch,
+    DuplicateColumn,
+    FeatureNotSupported,
+    GeneratedColumn,
+    QueryError,
+    UndefinedColumn,
+    UndefinedSchema,
+    UndefinedTable,
+    WrongObjectType,
+)
+from phantomdb.core.files.formats.columnar import columns_of
+from phantomdb.core.files.loading.runs import Pair, SortedRuns
+from phantomdb.core.files.loading.whole_rows import WholeRows, suits, whole_rows
+from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
+from phantomdb.core.support.stopping import check
+from phantomdb.core.tables import violations
+from phantomdb.core.tables.constraints import Reference
+from phantomdb.core.tables.index_layout import ByteRange, Row
+from phantomdb.core.tables.layout import TableLayout
+from phantomdb.core.tables.rows import DEFAULT, RowTransaction
+from phantomdb.core.tables.statement import RowStatement
+from phantomdb.core.tables.writer import TableWriter
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+    from phantomdb.core.query.sessions.session import Session
+
+FEW_ROWS = 20_000                        # up to this many, a transaction is the better way
+SORT_BYTES = 128 << 20                   # of rows and index entries in memory, all together
+BATCH_ROWS = 65_536
+CACHED_PARENTS = 1_000_000               # parent keys cached for each foreign key
+
+
+def load(session: Session, table: str, data: Any, columns: Sequence[str] | None = None, *, schema: str = "public"
+         ) -> int:
+    """Adds the rows of anything with __arrow_c_stream__; see Database.load()."""
+    reader = reader_of(data)
+    catalog = session.catalog
+    database = catalog.database(session.name)
+    namespace = None if database is None else catalog.schema(database.id, schema)
+    if namespace is None:
+        raise UndefinedSchema(f'schema "{schema}" does not exist')
+    target = catalog.find([namespace.id], table)
+    if target is None:
+        raise UndefinedTable(f'relation "{table}" does not exist; create=True makes it', table=table)
+    if not isinstance(target, Table):
+        raise WrongObjectType(f'"{table}" is not a table', table=table)
+    fields = columns_of(reader.schema)
+    names = fields if columns is None else list(columns)
+    if len(names) != len(fields):
+        raise DatatypeMismatch(f"{len(names)} columns are named, but the data has {len(fields)}")
+    return load_batches(session, target, names, _arrow_batches(reader, fields, names))
+
+
+def reader_of(data: Any) -> pa.RecordBatchReader:
+    """The columns of a frame or of Arrow data. DatatypeMismatch: it has none."""
+    import pyarrow as pa
+    if hasattr(data, "to_frame") or not (hasattr(data, "iloc") or hasattr(data, "__arrow_c_stream__")):
+        more = "; to_frame() makes one of it" if hasattr(data, "to_frame") else (
+            "; dicts go by collection(table).insert_many(), tuples by executemany() of a cursor (phantomdb.dbapi)"
+            if hasattr(data, "__iter__") else "")
+        raise DatatypeMismatch(f"a load takes Arrow data or a data frame, not {type(data).__name__}{more}")
+    index: Any = getattr(data, "index", None)
+    if type(index).__name__ == "RangeIndex" and index.name is not None:
+        data = data.reset_index()                            # or Arrow would get only the index's first number
+    try:
+        return pa.RecordBatchReader.from_stream(data if hasattr(data, "__arrow_c_stream__") else
+                                                pa.Table.from_pandas(data))
+    except (pa.ArrowInvalid, pa.ArrowTypeError) as error:
+        raise DatatypeMismatch(f"Arrow cannot take the data: {', '.join(map(str, error.args))}") from None
+
+
+def new_table(table: str, data: Any, columns: Sequence[str] | None, schema: str) -> tuple[Any, str]:
+    """(a one-time reader of the data, a CREATE TABLE statement for it). FeatureNotSupported."""
+    from phantomdb.core.functions.text.quoting import quote_ident
+    reader = reader_of(data)
+    fields = columns_of(reader.schema)
+    parts = [f"{quote_ident(name)} {column_type(reader.schema.field(field).type)}"
+             for name, field in zip(columns or fields, fields, strict=False)]
+    return reader, f"CREATE TABLE IF NOT EXISTS {quote_ident(schema)}.{quote_ident(table)} ({', '.join(parts)})"
+
+
+def _arrow_batches(reader: Any, fields: Sequence[str], names: Sequence[str]) -> Iterator[Batch]:
+    done = 0
+    positions = [position for position, name in enumerate(reader.schema.names) if name in fields]
+    for whole in reader:
+        for start in range(0, whole.num_rows, BATCH_ROWS):
+            batch = whole.slice(start, BATCH_ROWS)
+            columns = [batch.column(position) for position in positions]
+            yield Batch(names, columns, batch.num_rows, partial(_locate, done + 1))
+            done += batch.num_rows
+
+
+def _locate(first: int, row: int) -> str:
+    return f"row {first + row}"
+
+
+def load_batches(session: Session, table: Table, names: Sequence[str], batches: Iterable[Batch]) -> int:
+    """Adds the rows of `batches`, each with the columns `names`, to the table and returns their number. Runs in the
+    session's transaction if one is open, else atomically. Errors as for INSERT; LimitExceeded: too much for a
+    transaction."""
+    columns = _columns(table, names)
+    is_free = _require_loading(session, table)
+    if session.in_transaction:
+        loaded = session.run(lambda rows: _insert(rows, table.id, columns, batches))
+        session.engine.figures.note(table.id, loaded)
+        return loaded
+    pending, few, count = _stoppable(batches), [], 0
+    while count <= FEW_ROWS and (batch := next(pending, None)) is not None:
+        few.append(batch)
+        count += batch.row_count
+    whole = few if count <= FEW_ROWS else chain(few, pending)
+    store = session.engine.store
+    takes_tables = store.replica is None                     # a node's tables come only from the shared log
+    with _transaction(session):
+        may_ingest = is_free and count > FEW_ROWS and store.engine.routing is None and session.run(
+            lambda rows: _may_ingest(rows.unguarded, table.id), writes=False)
+        if not may_ingest:
+            loaded = session.run(lambda rows: _insert(rows, table.id, columns, whole))
+        elif takes_tables:
+            loaded = session.run(lambda rows: _Ingest(session, rows.unguarded, table.id, columns).run(whole))
+    if may_ingest and not takes_tables:
+        loaded = _load_in_parts(session, table.id, columns, whole)
+    session.engine.figures.note(table.id, loaded)
+    return loaded
+
+
+def _require_loading(session: Session, table: Table) -> bool:
+    """Whether the rows need no checks of the role's rights. FeatureNotSupported: policies apply, as in PostgreSQL."""
+    rights = session.limits(session.catalog)
+    if rights is not None and rights.has_policies(table):
+        raise FeatureNotSupported("COPY FROM and loads are not supported with row-level security; use INSERT",
+                                  table=table.name)
+    if rights is not None:
+        rights.require("insert", table, ())
+    return rights is None or rights.is_free_in(table)
+
+
+def _stoppable(batches: Iterable[Batch]) -> Iterator[Batch]:
+    """The same batches, with a check for cancellation before each."""
+    for batch in batches:
+        check()
+        yield batch
+
+
+@contextlib.contextmanager
+def _transaction(session: Session) -> Iterator[None]:
+    session.begin("snapshot")
+    try:
+        yield
+        session.commit()
+    except BaseException:
+        session.rollback()
+        raise
+
+
+def _columns(table: Table, names: Sequence[str]) -> list[Column]:
+    """UndefinedColumn, DuplicateColumn, GeneratedColumn; FeatureNotSupported: a flexible table."""
+    if table.is_flexible:
+        raise FeatureNotSupported(f'loading into the collection "{table.name}"')
+    columns = []
+    for name in names:
+        column = table.column(name) or table.column(name.lower())        # as SQL reads names without quotes
+        if column is None:
+            raise UndefinedColumn(f'column "{name}" of relation "{table.name}" does not exist', table=table.name,
+                                  column=name)
+        if column.generated is not None:
+            raise GeneratedColumn(f'column "{name}" is a generated column', table=table.name, column=name)
+        if column in columns:
+            raise DuplicateColumn(f'column "{name}" specified more than once', column=name)
+        columns.append(column)
+    return columns
+
+
+def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
+    statement = RowStatement(rows)
+    writer = statement.writer(number)
+    try:
+        # Other writers check a role's rights on Python's values, and rows of groups are fetched ahead by them.
+        if type(writer) is TableWriter and suits(writer.layout) and not rows.transaction.core.engine.has_rules:
+            count = sum(_insert_whole(rows, writer, whole) for whole in whole_rows(writer, columns, batches))
+        else:
+            count = sum(_insert_values(writer, columns, batch) for batch in batches)
+        statement.finish()
+    except LimitExceeded as error:
+        raise LimitExceeded(f"{error}. A load outside of a transaction into an empty table has no such limit; or load "
+                            "in parts, or open the database with a larger memtable_bytes") from None
+    return count
+
+
+def _insert_whole(rows: RowTransaction, writer: TableWriter, whole: WholeRows) -> int:
+    layout, count = writer.layout, whole.valid_count()
+    first = rows.sequences.next_row_ids(layout.table.id, count).start if layout.has_hidden_key and count else 0
+    with RowInErrors(whole.batch) as at:
+        insert_rows(writer, writer.rules.inserting(tuple(range(len(whole.arrays)))),
+                    [array.slice(0, count) for array in whole.arrays], count, first, at)
+    whole.refuse(count)
+    return count
+
+
+def _insert_values(writer: TableWriter, columns: Sequence[Column], batch: Batch) -> int:
+    lists, count = batch.values([column.type for column in columns]), 0
+    with RowInErrors(batch) as at:
+        for at.row, row in enumerate(writer.expecting(_with_defaults(writer.layout, columns, lists, batch.row_count))):
+            count += writer.insert(row) is not None
+    return count
+
+
+def _load_in_parts(session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
+    """Loads an empty table of a cluster in a series of transactions, so others see the first rows before the last. If
+    one fails, the table is emptied again, unless others have added rows."""
+    loaded, size = 0, BATCH_ROWS
+    try:
+        for batch in batches:
+            start = 0
+            while start < batch.row_count:
+                part = batch.part(start, size)
+                try:
+                    with _transaction(session):
+                        session.run(partial(_insert, number=number, columns=columns, batches=[part]))
+                except LimitExceeded:
+                    if size == 1:
+                        raise
+                    size = (size + 3) // 4
+                    continue
+                start += part.row_count
+                loaded += part.row_count
+    except BaseException:
+        with contextlib.suppress(PhantomError), _transaction(session):       # the first error counts
+            session.run(lambda rows: _take_back(rows.unguarded, number, loaded))
+        raise
+    return loaded
+
+
+def _take_back(rows: RowTransaction, number: int, count: int) -> None:
+    layout = rows.layout(number)
+    if sum(1 for _ in rows.space.scan(*layout.range())) == count:
+        rows.clear(layout)
+
+
+def _with_defaults(layout: TableLayout, columns: Sequence[Column], lists: Sequence[list[Any]], count: int
+                ) -> Iterable[Row]:
+    """Whole rows from the values of some columns, with DEFAULT in the others."""
+    by_position: list[Any] = [[DEFAULT] * count] * len(layout.table.columns)
+    for column, values in zip(columns, lists, strict=True):
+        by_position[layout.positions[column.id]] = values
+    return zip(*by_position, strict=True)
+
+
+def load_accepted(session: Session, table: Table, names: Sequence[str], batch: Batch) -> dict[int, QueryError]:
+    """Adds the valid rows of a batch in one transaction, and returns the errors of the others. Foreign keys are checked
+    at the end, and a violation rejects the whole batch. Errors as for load_batches()."""
+    columns = _columns(table, names)
+    _require_loading(session, table)
+    refused: dict[int, QueryError] = {}
+
+    def insert(rows: RowTransaction) -> int:
+        refused.clear()
+        lists = []
+        for data, column in zip(batch.columns, columns, strict=True):
+            values, errors = values_or_errors(data, column.type, batch.locate)
+            lists.append(values)
+            refused.update(errors)
+        statement = RowStatement(rows)
+        writer = statement.writer(table.id)
+        for row, cells in enumerate(writer.expecting(_with_defaults(writer.layout, columns, lists, batch.row_count))):
+            if row not in refused:
+                try:
+                    writer.insert(cells)
+                except QueryError as error:                  # before anything of the row was written
+                    refused[row] = error
+        statement.finish()
+        return batch.row_count - len(refused)
+
+    with _transaction(session):
+        loaded = session.run(insert)
+    session.engine.figures.note(table.id, loaded)
+    return refused
+
+
+# -------------------------------------------------------------------- ingestion, which bypasses the transaction
+
+def _may_ingest(rows: RowTransaction, number: int) -> bool:
+    """Whether the table is empty and nothing about it needs to see its own new rows."""
+    layout = rows.layout(number)
+    keys = layout.table.foreign_keys
+    if any(trigger.is_block and trigger.is_enabled for trigger in layout.table.triggers):
+        return False
+    if any(other.first_interval is not None for other in (layout.keys, *(index.keys for index in layout.indexes))):
+        return False                     # equal intervals can have different keys
+    if layout.expiry is not None or any(key.target == number or key.is_deferrable for key in keys):
+        return False
+    if any(rows.layout(key.target).expiry is not None for key in keys):
+        return False
+    return next(rows.space.scan(*layout.range(), False, 1), None) is None
+
+
+class _Ingest:
+    """One load into an empty table."""
+
+    def __init__(self, session: Session, rows: RowTransaction, number: int, columns: Sequence[Column]) -> None:
+        self.session, self.rows, self.columns = session, rows, columns
+        self.writer = RowStatement(rows).writer(number)
+        self.layout: TableLayout = self.writer.layout
+        self.table = self.layout.table
+        self.outgoing: list[tuple[Reference, set[bytes]]] = [(key, set()) for key in self.writer.rules.parents]
+        self.snapshot = rows.transaction.snapshot_timestamp
+        store = session.engine.store
+        limit = SORT_BYTES // (1 + len(self.layout.indexes))
+        folder = store.options.temporary_folder
+        self.runs = {self.table.id: SortedRuns(limit, folder)}
+        self.runs |= {index.index.id: SortedRuns(limit, folder) for index in self.layout.indexes}
+        layout = self.layout
+        self.indexes = [(index.plain, self.runs[index.index.id].pairs) for index in layout.indexes if index.plain]
+        # whether all that is stored follows from the bytes of the given values
+        self.takes_columns = layout.keys.is_plain and len(self.indexes) == len(layout.indexes) and suits(layout)
+
+    def run(self, batches: Iterable[Batch]) -> int:
+        store = self.session.engine.store
+        with contextlib.ExitStack() as stack:
+            for runs in self.runs.values():
+                stack.enter_context(runs)
+            count = sum(map(self.add_whole, whole_rows(self.writer, self.columns, batches)) if self.takes_columns else
+                        map(self.add, batches))
+            store.ingest(ROWS_PREFIX, self.pairs(), self.check)
+        return count
+
+    def add_whole(self, whole: WholeRows) -> int:
+        """Adds the keys, records and index entries of a batch to the sorted runs."""
+        layout, batch, count = self.layout, whole.batch, whole.batch.row_count
+        whole.refuse(whole.valid_count())
+        if self.outgoing:
+            rows = whole.values({position for outgoing, _ in self.outgoing for position in outgoing.child_positions})
+            for outgoing, verified in self.outgoing:
+                self.require_parents(outgoing, verified, rows, batch)
+        first = self.rows.sequences.next_row_ids(self.table.id, count).start if layout.has_hidden_key else 0
+        encode_rows(layout.format, whole.arrays, count, first, self.runs[self.table.id].pairs, self.indexes)
+        for runs in self.runs.values():
+            runs.spill()
+        return count
+
+    def add(self, batch: Batch) -> int:
+        """The same through Python values: for generated columns, triggers, and keys that are computed."""
+        rows = self.complete(batch)
+        layout = self.layout
+        if not layout.indexes and not self.outgoing:
+            first = self.rows.sequences.next_row_ids(self.table.id, batch.row_count).start if (
+                layout.has_hidden_key) else None
+            self.runs[self.table.id].add(self.writer.encoded(rows, first))
+            return batch.row_count
+        rows = list(rows)
+        prefix = layout.keys.prefix
+        if layout.has_hidden_key:
+            ids = self.rows.sequences.next_row_ids(self.table.id, len(rows))
+            row_keys = list(map(layout.hidden_row_key, ids))
+        else:
+            row_keys = list(map(layout.row_key, rows))
+        keys = [prefix + key for key in row_keys]
+        self.runs[self.table.id].add(list(zip(keys, map(layout.record, rows), strict=True)))
+        for index in layout.indexes:
+            entries = index.entries
+            self.runs[index.index.id].add([pair for row, key in zip(rows, row_keys, strict=True)
+                                           for pair in entries(row, key).items()])
+        for outgoing, verified in self.outgoing:
+            self.require_parents(outgoing, verified, rows, batch)
+        return len(rows)
+
+    def complete(self, batch: Batch) -> Iterable[Row]:
+        """The rows with defaults and generated columns, after the per-row checks. The result can be iterated once."""
+        layout, writer, count = self.layout, self.writer, batch.row_count
+        supplied: dict[int, list[Any]] = dict(zip(
+            [layout.positions[column.id] for column in self.columns],
+            batch.values([column.type for column in self.columns]), strict=True))
+        generated = {position for position, _ in layout.generated}
+        lists = []
+        for position in range(len(self.table.columns)):
+            if position in supplied:
+                lists.append(supplied[position])
+            elif position in generated:
+                lists.append([None] * count)
+            else:
+                lists.append([writer.default(position) for _ in range(count)])
+        rows: Iterable[Row] = zip(*lists, strict=True)
+        if layout.generated or layout.checks or layout.triggers:
+            completed = []
+            with RowInErrors(batch) as at:
+                for at.row, row in enumerate(rows):
+                    completed.append(writer.checked(row))
+            return completed
+        for position in layout.not_null:
+            if None in lists[position]:
+                with RowInErrors(batch) as at:
+                    at.row = lists[position].index(None)
+                    raise violations.not_null(self.table, position, tuple(values[at.row] for values in lists))
+        return rows
+
+    def require_parents(self, outgoing: Reference, verified: set[bytes], rows: Sequence[Row], batch: Batch) -> None:
+        """ForeignKeyViolation: a row has no parent. These reads are not recorded one by one, since check() covers the
+        whole parent table."""
+        keys = [outgoing.parent_key(row) for row in rows]
+        new_keys = [key for key in set(keys) - verified if key]
+        parents = self.rows.space.multi_get(new_keys)
+        missing = {key for key, parent in zip(new_keys, parents, strict=True) if parent is None}
+        with RowInErrors(batch) as at:
+            for at.row, (key, row) in enumerate(zip(keys, rows, strict=True)):
+                if key == b"" or key in missing:
+                    outgoing.require_parent(self.rows.transaction.core, self.rows, row)
+        if len(verified) > CACHED_PARENTS:
+            verified.clear()
+        verified.update(new_keys)
+
+    def pairs(self) -> Iterator[Pair]:
+        """All keys in order. UniqueViolation."""
+        return chain.from_iterable(DistinctPairs(self.runs[number], partial(self.duplicate, number))
+                                   for number in sorted(self.runs))
+
+    def duplicate(self, number: int, key: bytes) -> Exception:
+        if number == self.table.id:
+            return violations.duplicate_key(self.table, self.layout.keys.decode(key))
+        index = self.layout.index(number)
+        return violations.duplicate_entry(self.table, index.index, index.keys.types, index.keys.decode(key))
+
+    def check(self) -> None:
+        """Runs just before the rows become visible, while commits wait. RetryableConflict, or a cancellation."""
+        check()
+        engine = self.session.engine.store.engine
+        rows, catalog = KeySpace(engine, ROWS_PREFIX), KeySpace(engine, CATALOG_PREFIX)
+        ranges: list[ByteRange] = [self.layout.range()]
+        fences = [fence_key(self.table.id)]
+        for key in self.table.foreign_keys:
+            parent = self.rows.layout(key.target)
+            ranges += [parent.range(), *((index.keys.start, index.keys.stop) for index in parent.indexes)]
+            fences.append(fence_key(key.target))
+        # an open READ COMMITTED transaction that has written to a table holds its fence
+        if any(rows.changed_since(self.snapshot, start, stop) for start, stop in ranges) or any(
+                catalog.changed_since(self.snapshot, fence, fence + b"\0")
+                or engine.holder(bytes((CATALOG_PREFIX,)) + fence) for fence in fences):
+            raise RetryableConflict(f'table "{self.table.name}", or one its foreign keys point to, was changed during '
+                                    "the load; nothing was loaded, run it again")

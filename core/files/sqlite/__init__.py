@@ -1,0 +1,1 @@
+"""Import of SQLite's databases."""

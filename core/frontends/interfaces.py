@@ -1,0 +1,161 @@
+"""The interfaces of a frontend, which is a language over the rows of the core (see frontends.py)."""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, TypeVar, runtime_checkable
+
+if TYPE_CHECKING:
+    from phantomdb.core.errors import PhantomError
+    from phantomdb.core.query.sessions.session import Session
+
+T = TypeVar("T")
+# A statement waits for its turn and has the time limit of requests, a transfer that of files. "control" has neither.
+RequestKind = Literal["statement", "transfer", "control"]
+FIRST_BYTES = 8                          # of a connection, which tell its protocol
+
+
+class Frontend(Protocol):
+    """One language. It may also have `routes(service)`, which adds routes to the server (docs/server.md)."""
+
+    name: str
+
+    def session(self, session: Session) -> Any:
+        """The language over one session of the core."""
+
+
+class Connection(Protocol):
+    """One client of a protocol: bytes in, bytes out. The caller owns the socket, and makes one call at a time."""
+
+    is_open: bool                        # False: the caller stops reading and closes the socket
+
+    def receive(self, data: bytes) -> bytes:
+        """The bytes to send in reply to `data`. Requests may arrive in pieces, or several at once."""
+
+
+@runtime_checkable
+class WireFrontend(Frontend, Protocol):
+    """A frontend with its own wire protocol."""
+
+    port: int                            # its default port
+
+    def connect(self, login: Callable[[str | None], Session]) -> Connection:
+        """A connection for a new client. `login(key)` returns a session for a key of the server, and login(None) one
+        for a client without a key. It refuses with a PhantomError whose code is "unauthorized" or "overloaded"."""
+
+
+class Scram(Protocol):
+    """The server's side of one login by SCRAM-SHA-256. Its methods refuse with the code "unauthorized"."""
+
+    signature: bytes                     # the server's last message, after Host.log_in()
+
+    def challenge(self, first: bytes) -> bytes:
+        """The answer to the client's first message."""
+
+    def respond(self, final: bytes) -> None:
+        """Takes the client's last message."""
+
+
+class Host(Protocol):
+    """The server as one Conversation sees it. A conversation has one session."""
+
+    is_exposed: bool                     # the client is on another machine and has no TLS: it must not send a key
+    file_bytes_max: int                  # of a file that the client sends
+
+    @property
+    def needs_key(self) -> bool: ...
+
+    def scram(self, user: str) -> Scram | None:
+        """None: the client may have a key that is older than SCRAM here, and must send it."""
+
+    def log_in(self, key: str | Scram | None, *databases: str) -> Session:
+        """The session of that key, in the first of the databases that exists. The host closes it. It refuses with the
+        codes "unauthorized", "overloaded", "undefined_database" and "not_leader"."""
+
+    def run(self, route: str, work: Callable[[], T], kind: RequestKind = "statement") -> T:
+        """Runs a request: all that reads or changes rows belongs into one. `route` names it in the log and the metrics,
+        so it must be one of a few fixed words. Raises the errors of `work`, and those of the server's limits."""
+
+    def begin(self) -> None:
+        """Begins a transaction in answer_at_once(). It refuses with the code "overloaded"."""
+
+    def commit(self, done: Callable[[], object]) -> bool:
+        """Commits the transaction in answer_at_once(). The host holds the answer back until that is durable, and calls
+        `done` if it has had to; if the commit fails then, it ends the connection with that error. False: it needs
+        run(), and nothing has happened."""
+
+    def commit_after(self, change: Callable[[], T | None], done: Callable[[], object]) -> T | None:
+        """The same for a change outside of a transaction, which gives None if it has done nothing."""
+
+    def rollback(self) -> bool:
+        """Rolls back in answer_at_once(). False as for commit()."""
+
+    def send(self, data: bytes) -> None:
+        """Sends a part of an answer, then waits while the client has much to read. Raises StatementCancelled."""
+
+    def wake(self) -> None:
+        """Has receive(b"") called soon, if the conversation `has_more`. Any thread may call this."""
+
+    def interrupt(self) -> None:
+        """Cancels the request that runs. Any thread may call this."""
+
+
+class Conversation(Protocol):
+    """One client of a protocol that knows where its messages end. The server makes one call at a time."""
+
+    is_open: bool                        # False: the connection ends when the answers have been sent
+
+    @property
+    def has_more(self) -> bool:
+        """Whether receive(b"") has something to send."""
+
+    @property
+    def pending_bytes(self) -> int:
+        """How much it has of a message that is not complete."""
+
+    def receive(self, data: bytes) -> bytes:
+        """As in Connection. It runs in a thread of its own, so it may block."""
+
+    def answer_at_once(self, data: bytes) -> bytes | None:
+        """Called before receive() in the thread that serves all clients, so it must neither block nor take long, and
+        needs no Host.run(). None: nothing has happened, and the bytes go to receive()."""
+
+    def refusal(self, error: PhantomError) -> bytes:
+        """The last message of a connection that the server ends."""
+
+    def close(self) -> None: ...
+
+
+class Greeting(NamedTuple):
+    """What the server sends before a conversation begins, and whether TLS comes next."""
+
+    answer: bytes
+    starts_tls: bool
+
+
+@runtime_checkable
+class HostedFrontend(Frontend, Protocol):
+    """A frontend with a wire protocol that needs more of the server than a WireFrontend gets."""
+
+    port: int                            # its default port
+
+    def recognizes(self, first: bytes) -> bool:
+        """Whether a connection to the node port that begins so may be one of this protocol. It is asked again until
+        there are FIRST_BYTES."""
+
+    def greet(self, first: bytes, *, offers_tls: bool) -> Greeting | None:
+        """None: the conversation begins with these bytes. Otherwise they are used up, and it is asked again."""
+
+    def converse(self, host: Host) -> Conversation: ...
+
+
+class GraphqlResponse(Protocol):
+    """A GraphQL response. `json` is all of it as UTF-8; the other attributes are its decoded parts."""
+
+    @property
+    def json(self) -> bytes: ...
+    @property
+    def data(self) -> Any: ...
+    @property
+    def errors(self) -> list[Any] | None: ...
+    @property
+    def extensions(self) -> dict[str, Any] | None: ...

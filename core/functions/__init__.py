@@ -1,0 +1,1 @@
+"""Functions and operators of values, by subject; registry.py finds the one that a call means."""

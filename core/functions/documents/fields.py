@@ -1,0 +1,125 @@
+"""Documents of collections in expressions: whole documents, and changes to single fields.
+
+Frontends put these functions into plans. Their names contain a blank, so no statement can call them.
+"""
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable
+from decimal import Decimal
+from typing import Any, cast
+
+from phantomdb.core.errors.statements import DatatypeMismatch, NullValueNotAllowed, NumericValueOutOfRange
+from phantomdb.core.functions import long_arrays
+from phantomdb.core.functions.forms import fast
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import Like, Volatility
+from phantomdb.core.values import ANY, BOOL, DOUBLE, JSON, JSON_NULL, TEXT, TIMESTAMP, TIMESTAMPTZ
+from phantomdb.core.values.dynamic_types import is_small_long
+from phantomdb.core.values.field_values import MAX_FLOAT_INT, short_float
+from phantomdb.core.values.json import read_json
+from phantomdb.core.values.object_ids import new_object_id
+from phantomdb.core.values.ordering import any_key
+
+ID = "_id"
+
+
+def _whole(identity: Any, fields: dict[str, Any]) -> dict[str, Any]:
+    return {ID: None if identity is JSON_NULL else identity, **fields}
+
+
+def _set_fields(document: dict[str, Any] | None, *pairs: Any) -> dict[str, Any]:
+    """The document with each path of `pairs` set to the value that follows it. NULL, the absence of a value, removes
+    the field; JSON null is a value."""
+    changed = dict(document or {})
+    for path, value in zip(pairs[::2], pairs[1::2], strict=True):
+        node = changed
+        for depth, name in enumerate(path[:-1]):
+            inner = node.get(name)
+            if inner is None and value is None:
+                break
+            if inner is not None and not isinstance(inner, dict):
+                raise DatatypeMismatch(f'"{".".join(path[:depth + 1])}" has a value without fields: '
+                                       f'"{".".join(path)}" cannot be set', column=".".join(path))
+            node[name] = node = dict(inner or {})
+        else:
+            if value is None:
+                node.pop(path[-1], None)
+            elif type(value) is int and is_small_long(old := node.get(path[-1])):        # SQL has one kind of integer
+                node[path[-1]] = cast("type[int]", type(old))(value)
+            else:
+                node[path[-1]] = None if value is JSON_NULL else value
+    return changed
+
+
+def _identity(document: Any) -> Any:
+    _require_object(document)
+    if ID not in document:
+        return new_object_id()
+    return JSON_NULL if document[ID] is None else document[ID]
+
+
+def _require_object(document: Any) -> Any:
+    if not isinstance(document, dict):
+        raise DatatypeMismatch("a document is a JSON object", column="_doc")
+    return document
+
+
+def floats(value: Any) -> Any:
+    """The numbers of a JSON text as documents keep them: a number with a fraction is a float if that shows the same
+    digits."""
+    if isinstance(value, dict):
+        return {name: floats(item) for name, item in value.items()}
+    if isinstance(value, list):
+        return [floats(item) for item in value]
+    return _short(value)
+
+
+def _short(value: Any) -> Any:
+    """A Decimal as a float, if the float shows the same digits; else `value`."""
+    number = short_float(value) if isinstance(value, Decimal) else None
+    return value if number is None else number
+
+
+def _must_be_there(value: Any) -> Any:
+    if value is None:
+        raise NullValueNotAllowed("a field is null or missing")
+    return value
+
+
+def _exact_int(value: float | None, is_int: bool | None) -> float | None:
+    if value is not None and is_int and abs(value) >= MAX_FLOAT_INT:
+        raise NumericValueOutOfRange("an int is too large for a double")
+    return value
+
+
+def _element_key(value: Any) -> Any:
+    return None if value is JSON_NULL else any_key(value)
+
+
+def _has_elements(test: Callable[..., bool]) -> Callable[[Any, list[Any]], bool]:
+    """A test of an array in a document; any other value has no elements."""
+    return lambda value, wanted: isinstance(value, list) and test(value, wanted, _element_key, is_null_equal=True)
+
+
+scalar("has all elements", (ANY, Like.ARRAY), BOOL, _has_elements(long_arrays.has_all),
+       summary="whether an array of a document has all elements")
+scalar("has any element", (ANY, Like.ARRAY), BOOL, _has_elements(long_arrays.has_any),
+       summary="whether an array of a document has at least one of the elements")
+scalar("whole document", (ANY, JSON), JSON, _whole, summary="a document of a collection with its _id")
+scalar("set fields", (JSON, Like.ANY), JSON, _set_fields, is_variadic=True, is_strict=False,
+       summary="a document with new values at some paths")
+scalar("document id", (JSON,), ANY, _identity, summary="the document's _id, or a new one",
+       volatility=Volatility.VOLATILE)
+scalar("document fields", (JSON,), JSON, _require_object,
+       summary="the document's fields; an error if it is not an object")
+scalar("read document", (TEXT,), JSON, lambda text: floats(read_json(text)), summary="JSON text as a document")
+scalar("short float", (ANY,), ANY, _short, summary="a numeric as a float that shows the same digits")
+scalar("must be there", (Like.ELEMENT,), Like.ELEMENT, _must_be_there, fast("{0} IS NOT NULL", "{0}"), is_strict=False,
+       summary="the value; an error for a null or missing field")
+scalar("exact int", (DOUBLE, BOOL), DOUBLE, _exact_int, fast(f"NOT {{1}} OR abs({{0}}) < {MAX_FLOAT_INT}", "{0}"),
+       is_strict=False, summary="the number; an error for an int that a double may not hold exactly")
+scalar("clock in utc", (TIMESTAMPTZ,), TIMESTAMP, lambda moment: moment.astimezone(datetime.UTC).replace(tzinfo=None),
+       "make_timestamp(epoch_us({0}))", summary="what a clock in UTC shows")
+scalar("moment in utc", (TIMESTAMP,), TIMESTAMPTZ, lambda clock: clock.replace(tzinfo=datetime.UTC),
+       "make_timestamptz(epoch_us({0}))", summary="the moment at which a clock in UTC shows a timestamp")

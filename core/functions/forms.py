@@ -1,0 +1,99 @@
+"""Helpers that write DuckDB's forms of our functions.
+
+Most of DuckDB's functions give our result for nearly all values and differ at the edges: DuckDB returns Infinity where
+we raise, or folds letters differently. Such a form computes the value in DuckDB and calls the definition, the Python
+function, only where a condition says that the two may differ:
+
+    CASE WHEN (isfinite(a * b)) IS NOT FALSE THEN a * b ELSE PYTHON(a, b) END
+
+An argument that a form names more than once is still computed once: a lambda binds it, unless it is just a column or a
+constant.
+
+Forms contain marks that vector/functions.py fills in: PYTHON, the name under which DuckDB knows the definition; DIVIDE,
+that of the division of numerics; in aggregates and windows DISTINCT and ORDER for the text before and after the
+arguments, NULLS for IGNORE NULLS, and TAIL for FILTER and OVER after each call. Templates write them {python},
+{divide}, {distinct}, {order}, {nulls}, {tail}, and so on.
+
+Forms that depend on the session's time zone use local() and moment(), which convert a moment to what the clock shows,
+and back; IS_UTC is TRUE where both are the same. These marks are filled in for each statement. An aggregate's form with
+the mark EACH does not hold for DISTINCT.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from phantomdb.core.support.pattern import pattern
+from phantomdb.core.values import Type
+
+# SQL text never contains NUL, so the marks cannot collide with a user's text.
+PYTHON, DIVIDE, DISTINCT, ORDER, NULLS, TAIL, EACH = (f"\0{name}\0" for name in (
+    "python", "divide", "distinct", "order", "nulls", "tail", "each"))
+# LOCAL and MOMENT begin a call and need its closing parenthesis. LOCAL gives the microseconds since 1970 that the local
+# clock shows at a moment, MOMENT those of the moment at which it shows a local time.
+LOCAL, MOMENT, IS_UTC, LOCAL_IN, MOMENT_IN = (f"\0{name}\0" for name in (
+    "local", "moment", "is utc", "local in", "moment in"))
+# An argument of this length, or with a call in it, is bound to a name instead of written twice.
+_REPEATABLE_CHARACTERS = 60
+_CALL = pattern(r"(?i)\b(?!(?:cast|as|decimal|in|and|or)\b)[a-z_]\w*\"?\s*\(|\b(?:lambda|select|case)\b|\0")
+
+
+def once(arguments: Sequence[str], body: Callable[[Sequence[str]], str]) -> str:
+    """`body` applied to the arguments, each computed once however often the body names it."""
+    if all(len(argument) <= _REPEATABLE_CHARACTERS and not _CALL.search(argument) for argument in arguments):
+        return body(arguments)
+    names = [f"p.a{index}" for index in range(len(arguments))]
+    packed = ", ".join(f"a{index} := {argument}" for index, argument in enumerate(arguments))
+    return f"list_transform([struct_pack({packed})], lambda p: {body(names)})[1]"
+
+
+def fast(condition: str, value: str) -> Callable[[Sequence[str], Sequence[Type], Type], str]:
+    """A form that gives `value` where `condition` is true or NULL, and calls the definition elsewhere. Both name the
+    arguments {0}, {1}, ...; the condition names the value {value}."""
+    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+        def body(names: Sequence[str]) -> str:
+            computed = value.format(*names)
+            test = condition.format(*names, value=computed)
+            return f"CASE WHEN ({test}) IS NOT FALSE THEN {computed} ELSE {PYTHON}({', '.join(names)}) END"
+        return once(arguments, body)
+    return form
+
+
+def local(moment: str) -> str:
+    """SQL for what the session's clock shows at a timestamp with time zone."""
+    return f"make_timestamp({LOCAL}{moment}))"
+
+
+def moment(local_time: str) -> str:
+    """SQL for the moment at which the session's clock shows a timestamp."""
+    return f"make_timestamptz({MOMENT}{local_time}))"
+
+
+def without_zone(moment: str) -> str:
+    """SQL for what a clock in UTC shows at a moment."""
+    return f"make_timestamp(epoch_us({moment}))"
+
+
+_TEXT_LITERAL = pattern(r"'((?:[^']|'')*)'")
+_INT_LITERAL = pattern(r"CAST\((-?\d+) AS (?:SMALLINT|INTEGER|BIGINT)\)")
+
+
+def text_of(argument: str) -> str | None:
+    """The text of an argument that is a string literal; else None."""
+    match = _TEXT_LITERAL.fullmatch(argument)
+    return None if match is None else match.group(1).replace("''", "'")
+
+
+def int_of(argument: str) -> int | None:
+    """The value of an argument that is an integer literal; else None."""
+    match = _INT_LITERAL.fullmatch(argument)
+    return None if match is None else int(match.group(1))
+
+
+ASCII = "strlen({0}) = length({0})"
+FINITE = "isfinite({value})"
+
+
+def template(text: str, arguments: Sequence[str]) -> str:
+    """Fills arguments and marks into a template."""
+    return text.format(*arguments, python=PYTHON, divide=DIVIDE, distinct=DISTINCT, order=ORDER, nulls=NULLS, tail=TAIL,
+                       each=EACH, local_in=LOCAL_IN, moment_in=MOMENT_IN)

@@ -1,0 +1,196 @@
+"""The work of jsonb's operators on a document: containment, and changes at a path, which return a new document.
+
+Arguments and results are whole values, whose JSON null is JSON_NULL; `inner` and `outer` convert between that and the
+None that stands for null inside a document.
+"""
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from decimal import Decimal
+from typing import Any, Literal
+
+from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NullValueNotAllowed
+from phantomdb.core.support.pattern import pattern
+from phantomdb.core.values import JSON_NULL, JsonNull
+from phantomdb.core.values.json import write_json
+from phantomdb.core.values.ordering import json_key
+
+_INDEX = pattern(r"[ \t\n\r\f\v]*[+-]?[0-9]+", re.ASCII)
+_INDENT = "    "
+# "set" adds or replaces a value; "replace" only replaces; "before" and "after" insert without replacing
+Change = Literal["set", "replace", "before", "after", "delete"]
+
+
+def inner(value: Any) -> Any:
+    return None if isinstance(value, JsonNull) else value
+
+
+def outer(value: Any) -> Any:
+    return JSON_NULL if value is None else value
+
+
+def text_of(value: Any) -> str | None:
+    """The result of ->>: a string without quotes; None for JSON null."""
+    value = inner(value)
+    return value if value is None or isinstance(value, str) else write_json(value)
+
+
+def keys_in_order(document: dict[str, Any]) -> list[str]:
+    """The keys in jsonb's order: shorter ones first."""
+    return sorted(document, key=lambda key: (len(stored := key.encode("utf-8", "surrogatepass")), stored))
+
+
+def kind_of(value: Any) -> str:
+    if isinstance(value, bool):
+        return "boolean"
+    if isinstance(value, int | float | Decimal):
+        return "number"
+    return {dict: "object", list: "array", JsonNull: "null", type(None): "null"}.get(type(value), "string")
+
+
+def index_of(step: str) -> int | None:
+    """A step of a path as an array index; None: the step is not a number."""
+    if not _INDEX.fullmatch(step) or len(step) > 20:
+        return None
+    index = int(step)
+    return index if -(1 << 31) <= index < 1 << 31 else None
+
+
+def _is_container(value: Any) -> bool:
+    return isinstance(value, dict | list)
+
+
+def contains(document: Any, part: Any) -> bool:
+    """Whether `document` contains `part`. An array contains a scalar among its elements, but only at the top level."""
+    if isinstance(document, list) and not _is_container(part):
+        return _has_element(document, inner(part))
+    return _contains(inner(document), inner(part))
+
+
+def _contains(document: Any, part: Any) -> bool:
+    if isinstance(part, dict):
+        return isinstance(document, dict) and all(
+            key in document and _contains(document[key], value) for key, value in part.items())
+    if isinstance(part, list):
+        return isinstance(document, list) and all(
+            any(_is_container(item) and _contains(item, wanted) for item in document) if _is_container(wanted)
+            else _has_element(document, wanted) for wanted in part)
+    return not _is_container(document) and bool(json_key(document) == json_key(part))
+
+
+def _has_element(items: list[Any], scalar: Any) -> bool:
+    key = json_key(scalar)
+    return any(not _is_container(item) and json_key(item) == key for item in items)
+
+
+# ---- changes
+
+def concatenate(a: Any, b: Any) -> Any:
+    if isinstance(a, dict) and isinstance(b, dict):
+        return a | b
+    return [*(a if isinstance(a, list) else [inner(a)]), *(b if isinstance(b, list) else [inner(b)])]
+
+
+def without_key(document: Any, key: str) -> Any:
+    return without_keys(document, [key])
+
+
+def without_keys(document: Any, keys: Sequence[str | None]) -> Any:
+    if not _is_container(document):
+        raise InvalidParameterValue("cannot delete from scalar")
+    gone = {key for key in keys if key is not None}
+    if isinstance(document, list):
+        return [item for item in document if not (isinstance(item, str) and item in gone)]
+    return {key: value for key, value in document.items() if key not in gone}
+
+
+def without_element(document: Any, index: int) -> Any:
+    if isinstance(document, dict):
+        raise InvalidParameterValue("cannot delete from object using integer index")
+    if not isinstance(document, list):
+        raise InvalidParameterValue("cannot delete from scalar")
+    return document if not -len(document) <= index < len(document) else [
+        item for position, item in enumerate(document) if position != index % len(document)]
+
+
+def without_path(document: Any, path: Sequence[str | None]) -> Any:
+    if not _is_container(document):
+        raise InvalidParameterValue("cannot delete path in scalar")
+    return _changed(document, path, 0, None, "delete") if path and document else document
+
+
+def with_path(document: Any, path: Sequence[str | None], value: Any, change: Change) -> Any:
+    """InvalidParameterValue: the document is a scalar, or an insertion meets an existing key;
+    InvalidTextRepresentation: a step into an array is not a number."""
+    if not _is_container(document):
+        raise InvalidParameterValue("cannot set path in scalar")
+    if not path or (not document and change == "replace"):
+        return document
+    return _changed(document, path, 0, inner(value), change)
+
+
+def _changed(node: Any, path: Sequence[str | None], level: int, value: Any, change: Change) -> Any:
+    step, is_last = path[level], level == len(path) - 1
+    if not _is_container(node):
+        return node
+    if step is None:
+        raise NullValueNotAllowed(f"path element at position {level + 1} is null")
+    if isinstance(node, dict):
+        return _changed_object(node, step, is_last, path, level, value, change)
+    return _changed_array(node, step, is_last, path, level, value, change)
+
+
+def _changed_object(node: dict[str, Any], step: str, is_last: bool, path: Sequence[str | None], level: int, value: Any,
+                    change: Change) -> dict[str, Any]:
+    if not is_last:
+        return {**node, step: _changed(node[step], path, level + 1, value, change)} if step in node else node
+    if change == "delete":
+        return {key: item for key, item in node.items() if key != step}
+    if step in node:
+        if change in ("before", "after"):
+            raise InvalidParameterValue("cannot replace existing key")
+        return {**node, step: value}
+    return node if change == "replace" else {**node, step: value}
+
+
+def _changed_array(node: list[Any], step: str, is_last: bool, path: Sequence[str | None], level: int, value: Any,
+                   change: Change) -> list[Any]:
+    index = index_of(step)
+    if index is None:
+        raise InvalidTextRepresentation(f'path element at position {level + 1} is not an integer: "{step}"')
+    position = index + len(node) if index < 0 else index
+    is_there = 0 <= position < len(node)
+    if not is_last:
+        return [*node[:position], _changed(node[position], path, level + 1, value, change), *node[position + 1:]] if (
+            is_there) else node
+    if not is_there:
+        if change in ("delete", "replace"):
+            return node
+        return [value, *node] if position < 0 else [*node, value]
+    match change:
+        case "before":
+            return [*node[:position], value, *node[position:]]
+        case "after":
+            return [*node[:position + 1], value, *node[position + 1:]]
+        case "delete":
+            return [*node[:position], *node[position + 1:]]
+    return [*node[:position], value, *node[position + 1:]]
+
+
+def without_nulls(document: Any) -> Any:
+    if isinstance(document, dict):
+        return {key: without_nulls(value) for key, value in document.items() if value is not None}
+    return [without_nulls(item) for item in document] if isinstance(document, list) else document
+
+
+def pretty(document: Any, indent: str = "") -> str:
+    if not _is_container(document):
+        return write_json(document)
+    deeper = indent + _INDENT
+    if isinstance(document, dict):
+        lines = [f"{deeper}{write_json(key)}: {pretty(document[key], deeper)}" for key in keys_in_order(document)]
+    else:
+        lines = [deeper + pretty(item, deeper) for item in document]
+    opening, closing = ("{", "}") if isinstance(document, dict) else ("[", "]")
+    return "\n".join([opening, ",\n".join(lines), indent + closing] if lines else [opening, indent + closing])

@@ -1,0 +1,355 @@
+"""The operators and functions of json and jsonb, on Python values.
+
+    '{"a": [1, {"b": null}]}' #> '{a,1,b}'   ->   JSON null, which is JSON_NULL; a missing value is NULL, which is None
+
+json and jsonb are one type here, which behaves as jsonb: each key once, exact numbers. The functions have both names.
+A whole value that is JSON null is JSON_NULL; inside a value it is None. `outer` and `inner` convert between the two.
+DuckDB reads numbers with a fraction as floats, so its forms call the definition where the result has such a number.
+"""
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Sequence
+from decimal import Decimal
+from typing import Any
+
+from phantomdb.core.errors.statements import (
+    ArraySubscriptError,
+    InvalidParameterValue,
+    NullValueNotAllowed,
+    QueryError,
+)
+from phantomdb.core.functions.json import documents
+from phantomdb.core.functions.json.documents import inner, outer, text_of
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import (
+    DuckForm,
+    FunctionKind,
+    Like,
+    Overload,
+    Pattern,
+    Volatility,
+    register,
+)
+from phantomdb.core.values import BOOL, INT, JSON, TEXT, JsonNull, Kind, Type, array
+from phantomdb.core.values.casts import fields_of, writer
+from phantomdb.core.values.dynamic_types import type_of
+from phantomdb.core.values.json import read_json
+from phantomdb.core.values.moments import write_timestamptz
+from phantomdb.core.values.numbers import write_float
+
+TEXTS = array(TEXT)
+
+
+def _both(name: str) -> tuple[str, str]:
+    return f"jsonb_{name}", f"json_{name}"
+
+
+def _register(names: str | tuple[str, ...], arguments: tuple[Pattern, ...], result: Type, python: Callable[..., Any],
+              duckdb: DuckForm | None = None, summary: str = "", **options: Any) -> None:
+    for name in (names,) if isinstance(names, str) else names:
+        scalar(name, arguments, result, python, duckdb, summary, **options)
+
+
+# ---- SQL values made JSON
+
+def document_of(value: Any, type_: Type) -> Any:
+    """A value of any type as part of a document; a value without a JSON form becomes its text."""
+    if value is None or isinstance(value, JsonNull):
+        return None
+    match type_.kind:
+        case Kind.ANY:
+            return document_of(value, type_of(value))
+        case Kind.ARRAY:
+            assert type_.element is not None
+            return [document_of(item, type_.element) for item in value]
+        case Kind.FLOAT:
+            text = write_float(value, type_.bits)
+            return _number_of(Decimal(text)) if math.isfinite(value) else text
+        case Kind.DECIMAL:
+            text = writer(type_)(value)
+            return _number_of(Decimal(text)) if value.is_finite() else text
+        case Kind.TIMESTAMP:
+            return writer(type_)(value).replace(" ", "T")
+        case Kind.TIMESTAMPTZ:
+            written = write_timestamptz(value).replace(" ", "T")
+            return written if ":" in written[-3:] or written.endswith("infinity") else written + ":00"
+        case Kind.TEXT if (row := type_.composite) is not None:
+            return dict(zip(row.names, map(document_of, fields_of(value, row), row.types), strict=True))
+        case Kind.JSON | Kind.BOOL | Kind.INT | Kind.TEXT:
+            return value
+    return writer(type_)(value)
+
+
+def _number_of(value: Decimal) -> int | Decimal:
+    exponent = value.as_tuple().exponent
+    return int(value) if isinstance(exponent, int) and exponent >= 0 else value
+
+
+def _to_json(types: Sequence[Type], value: Any) -> Any:
+    return outer(document_of(value, types[0]))
+
+
+def _build_array(types: Sequence[Type], *values: Any) -> list[Any]:
+    return [document_of(value, type_) for value, type_ in zip(values, types, strict=True)]
+
+
+def _build_object(types: Sequence[Type], *values: Any) -> dict[str, Any]:
+    if len(values) % 2:
+        raise InvalidParameterValue("argument list must have even number of elements")
+    built: dict[str, Any] = {}
+    for index in range(0, len(values), 2):
+        if values[index] is None:
+            raise InvalidParameterValue(f"argument {index + 1}: key must not be null")
+        if types[index].kind in (Kind.ARRAY, Kind.JSON):
+            raise InvalidParameterValue("key value must be scalar, not array, composite, or json")
+        key = document_of(values[index], types[index])
+        built[key if isinstance(key, str) else text_of(key) or ""] = document_of(values[index + 1], types[index + 1])
+    return built
+
+
+def _object_of_pairs(pairs: Iterable[tuple[str | None, str | None]]) -> dict[str, Any]:
+    built: dict[str, Any] = {}
+    for key, value in pairs:
+        if key is None:
+            raise NullValueNotAllowed("null value not allowed for object key")
+        built[key] = value
+    return built
+
+
+def _object_of_texts(items: list[str | None]) -> dict[str, Any]:
+    if len(items) % 2:
+        raise ArraySubscriptError("array must have even number of elements")
+    return _object_of_pairs(zip(items[::2], items[1::2], strict=True))
+
+
+def _object_of_rows(rows: list[list[str | None]]) -> dict[str, Any]:
+    if any(len(row) != 2 for row in rows):
+        raise ArraySubscriptError("array must have two columns")
+    return _object_of_pairs((row[0], row[1]) for row in rows)
+
+
+def _object_of_two(keys: list[str | None], values: list[str | None]) -> dict[str, Any]:
+    if len(keys) != len(values):
+        raise ArraySubscriptError("mismatched array dimensions")
+    return _object_of_pairs(zip(keys, values, strict=True))
+
+
+def _array_to_json(types: Sequence[Type], items: list[Any], _with_line_feeds: bool = False) -> Any:
+    return document_of(items, types[0])
+
+
+# the text of a moment depends on the session's zone
+_register(("to_jsonb", "to_json"), (Like.ANY,), JSON, _to_json, None, "any value as JSON", takes_types=True,
+          volatility=Volatility.STABLE)
+_register(_both("build_array"), (Like.ANY,), JSON, _build_array, None, "the arguments as a JSON array",
+          is_variadic=True, is_strict=False, takes_types=True, volatility=Volatility.STABLE)
+_register(_both("build_object"), (Like.ANY,), JSON, _build_object, None,
+          "an object of alternating keys and values", is_variadic=True, is_strict=False, takes_types=True,
+          volatility=Volatility.STABLE)
+_register("array_to_json", (Like.ARRAY,), JSON, _array_to_json, None, "an array as JSON", takes_types=True,
+          volatility=Volatility.STABLE)
+_register("array_to_json", (Like.ARRAY, BOOL), JSON, _array_to_json, None,
+          "an array as JSON; the boolean has no effect",
+          takes_types=True, volatility=Volatility.STABLE)
+_register(_both("object"), (TEXTS,), JSON, _object_of_texts, None, "an object of alternating keys and values")
+_register(_both("object"), (array(TEXTS),), JSON, _object_of_rows, None, "an object of pairs of key and value")
+_register(_both("object"), (TEXTS, TEXTS), JSON, _object_of_two, None,
+          "an object of an array of keys and an array of values")
+
+
+# ---- a part of a document
+
+def _field(document: Any, key: str) -> Any:
+    return outer(document[key]) if isinstance(document, dict) and key in document else None
+
+
+def _element(document: Any, index: int) -> Any:
+    # as in PostgreSQL, a scalar is its own element 0
+    items = document if isinstance(document, list) else [] if isinstance(document, dict) else [inner(document)]
+    return outer(items[index]) if -len(items) <= index < len(items) else None
+
+
+def _at_path(document: Any, path: Sequence[str | None]) -> Any:
+    node: Any = document
+    for step in path:
+        if step is None:
+            return None
+        if isinstance(node, list):
+            index = documents.index_of(step)
+            node = None if index is None else _element(node, index)
+        else:
+            node = _field(node, step)
+        if node is None:
+            return None
+    return node
+
+
+def _at_steps(document: Any, *path: str) -> Any:
+    return _at_path(document, path)
+
+
+def _as_text(python: Callable[..., Any]) -> Callable[..., str | None]:
+    def function(*arguments: Any) -> str | None:
+        value = python(*arguments)
+        return None if value is None else text_of(value)
+    return function
+
+
+for _second, _python in ((TEXT, _field), (INT, _element)):
+    _register("->", (JSON, _second), JSON, _python, None, "a field of an object, or an element of an array")
+    _register("->>", (JSON, _second), TEXT, _as_text(_python), None, "... as text")
+_register("#>", (JSON, TEXTS), JSON, _at_path, None, "the value at a path")
+_register("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as text")
+_register(_both("extract_path"), (JSON, TEXT), JSON, _at_steps, None, "the value at a path",
+          is_variadic=True)
+_register(_both("extract_path_text"), (JSON, TEXT), TEXT, _as_text(_at_steps), None,
+          "... as text", is_variadic=True)
+
+
+# ---- tests
+
+def _has_key(document: Any, key: str) -> bool:
+    if isinstance(document, dict):
+        return key in document
+    return key in document if isinstance(document, list) else document == key
+
+
+def _has_any(document: Any, keys: list[str | None]) -> bool:
+    return any(_has_key(document, key) for key in keys if key is not None)
+
+
+def _has_all(document: Any, keys: list[str | None]) -> bool:
+    return all(_has_key(document, key) for key in keys if key is not None)
+
+
+_register("@>", (JSON, JSON), BOOL, documents.contains, None, "whether the first document contains the second")
+_register("<@", (JSON, JSON), BOOL, lambda a, b: documents.contains(b, a), None,
+          "whether the second document contains the first")
+for _name in ("?", "jsonb_exists"):
+    _register(_name, (JSON, TEXT), BOOL, _has_key, None, "whether the document has the key, or the text as an element")
+for _name in ("?|", "jsonb_exists_any"):
+    _register(_name, (JSON, TEXTS), BOOL, _has_any, None, "whether the document has any of the keys")
+for _name in ("?&", "jsonb_exists_all"):
+    _register(_name, (JSON, TEXTS), BOOL, _has_all, None, "whether the document has all of the keys")
+
+
+def _is_json(kinds: tuple[type, ...]) -> Callable[[str], bool]:
+    def test(text: str) -> bool:
+        try:
+            return isinstance(read_json(text), kinds)
+        except QueryError:
+            return False
+    return test
+
+
+for _name, _kinds in (("is json", (object,)), ("is json value", (object,)), ("is json object", (dict,)),
+                      ("is json array", (list,)), ("is json scalar", (str, int, Decimal, bool, JsonNull))):
+    _register(_name, (TEXT,), BOOL, _is_json(_kinds), None, "whether the text is valid JSON of the kind")
+    _register(_name, (JSON,), BOOL, lambda value, kinds=_kinds: isinstance(value, kinds), None,
+              "whether the document is of the kind")
+
+_register(_both("typeof"), (JSON,), TEXT, documents.kind_of, None,
+          "object, array, string, number, boolean or null")
+
+
+def _array_length(document: Any) -> int:
+    if not isinstance(document, list):
+        what = "non-array" if isinstance(document, dict) else "scalar"
+        raise InvalidParameterValue(f"cannot get array length of a {what}")
+    return len(document)
+
+
+_register(_both("array_length"), (JSON,), INT, _array_length, None, "the number of elements")
+
+
+# ---- changed documents
+
+_register("||", (JSON, JSON), JSON, documents.concatenate, None, "two objects merged, two arrays joined")
+_register("-", (JSON, TEXT), JSON, documents.without_key, None,
+          "the document without a key, or without elements equal to the text")
+_register("-", (JSON, TEXTS), JSON, documents.without_keys, None, "the document without the keys")
+_register("-", (JSON, INT), JSON, documents.without_element, None, "the array without one element")
+_register("#-", (JSON, TEXTS), JSON, documents.without_path, None, "the document without the value at a path")
+
+
+def _set(document: Any, path: list[str | None], value: Any, creates: bool = True) -> Any:
+    return documents.with_path(document, path, value, "set" if creates else "replace")
+
+
+def _insert(document: Any, path: list[str | None], value: Any, is_after: bool = False) -> Any:
+    return documents.with_path(document, path, value, "after" if is_after else "before")
+
+
+def _set_lax(document: Any, path: list[str | None] | None, value: Any, creates: bool | None = True,
+             null_treatment: str | None = "use_json_null") -> Any:
+    if document is None or path is None or creates is None:
+        return None
+    if null_treatment is None:
+        raise InvalidParameterValue(_NULL_TREATMENTS)
+    if value is not None:
+        return _set(document, path, value, creates)
+    match null_treatment:
+        case "use_json_null":
+            return _set(document, path, outer(None), creates)
+        case "delete_key":
+            return documents.without_path(document, path)
+        case "return_target":
+            return document
+        case "raise_exception":
+            raise NullValueNotAllowed("JSON value must not be null")
+    raise InvalidParameterValue(_NULL_TREATMENTS)
+
+
+_NULL_TREATMENTS = ('null_value_treatment must be "delete_key", "return_target", "use_json_null", or '
+                    '"raise_exception"')
+_register("jsonb_set", (JSON, TEXTS, JSON, BOOL), JSON, _set, None, "the document with a new value at a path",
+          optional=1)
+_register("jsonb_set_lax", (JSON, TEXTS, JSON, BOOL, TEXT), JSON, _set_lax, None, "jsonb_set() that also takes NULL",
+          optional=2,
+          is_strict=False)
+_register("jsonb_insert", (JSON, TEXTS, JSON, BOOL), JSON, _insert, None,
+          "the document with a value inserted at a path", optional=1)
+_register(_both("strip_nulls"), (JSON,), JSON, documents.without_nulls, None,
+          "the document without fields that are null")
+_register("jsonb_pretty", (JSON,), TEXT, documents.pretty, None, "the document as indented text")
+
+
+# ---- documents as rows
+
+def _elements(document: Any) -> list[Any]:
+    if not isinstance(document, list):
+        what = "an object" if isinstance(document, dict) else "a scalar"
+        raise InvalidParameterValue(f"cannot extract elements from {what}")
+    return [outer(item) for item in document]
+
+
+def _pairs(name: str, convert: Callable[[Any], Any]) -> Callable[[Any], list[tuple[str, Any]]]:
+    def python(document: Any) -> list[tuple[str, Any]]:
+        if not isinstance(document, dict):
+            raise InvalidParameterValue(f"cannot call {name} on a non-object")
+        return [(key, convert(document[key])) for key in documents.keys_in_order(document)]
+    return python
+
+
+def _keys(document: Any) -> list[str]:
+    if not isinstance(document, dict):
+        what = "an array" if isinstance(document, list) else "a scalar"
+        raise InvalidParameterValue(f"cannot call jsonb_object_keys on {what}")
+    return documents.keys_in_order(document)
+
+
+def _table(names: str | tuple[str, str], python: Callable[..., Any], result: Type, summary: str,
+           columns: tuple[tuple[str, Type], ...] = ()) -> None:
+    for name in (names,) if isinstance(names, str) else names:
+        register(Overload(name, FunctionKind.TABLE, (JSON,), result, python, summary=summary, columns=columns))
+
+
+_table(_both("array_elements"), _elements, JSON, "a row for each element")
+_table(_both("array_elements_text"),
+       lambda document: [text_of(item) for item in _elements(document)], TEXT, "... as text")
+_table(_both("object_keys"), _keys, TEXT, "a row for each key")
+for _prefix in ("jsonb", "json"):
+    for _name, _convert, _value_type, _summary in ((f"{_prefix}_each", outer, JSON, "a row for each field"),
+                                                   (f"{_prefix}_each_text", text_of, TEXT, "... as text")):
+        _table(_name, _pairs(_name, _convert), _value_type, _summary, (("key", TEXT), ("value", _value_type)))

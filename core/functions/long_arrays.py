@@ -1,0 +1,93 @@
+"""Looks elements of long arrays up in an index instead of comparing them one by one.
+
+A statement asks about the same array for each row, so each thread caches the indexes of its last arrays. Elements are
+indexed by their sort key (`key`, see values/ordering.py), NULL by None.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from threading import local
+from typing import Any
+
+from phantomdb.core.support.bounded import Bounded
+
+LONG_ARRAY = 20                          # arrays of this length or more get an index
+_CACHED_MAX = 4                          # arrays per thread
+
+Key = Callable[[Any], Any]
+
+
+class _Cache(local):
+    def __init__(self) -> None:
+        self.by_array: Bounded[tuple[int, Any], tuple[list[Any], Key, Any]] = Bounded(_CACHED_MAX)
+
+
+_cache = _Cache()
+_ABSENT: Any = object()
+
+
+def _cached(items: list[Any], key: Key, make: Callable[[list[Any], Key], Any]) -> Any:
+    """The index that `make` built of this very list; _ABSENT: there is none yet."""
+    array, by, index = _cache.by_array.get((id(items), make), (None, None, _ABSENT))
+    return index if array is items and by is key else _ABSENT
+
+
+def _store(items: list[Any], key: Key, make: Callable[[list[Any], Key], Any], index: Any) -> Any:
+    _cache.by_array.put((id(items), make), (items, key, index))
+    return index
+
+
+def _elements(items: list[Any], key: Key) -> Collection[Any]:
+    keys = [None if item is None else key(item) for item in items]
+    try:
+        return frozenset(keys)
+    except TypeError:                                        # keys of objects cannot be hashed
+        return keys
+
+
+def _positions(items: list[Any], key: Key) -> dict[Any, list[int]] | None:
+    positions: dict[Any, list[int]] = {}
+    try:
+        for position, item in enumerate(items, 1):
+            positions.setdefault(None if item is None else key(item), []).append(position)
+    except TypeError:
+        return None
+    return positions
+
+
+def elements(items: list[Any], key: Key) -> Collection[Any]:
+    """The sort keys of the elements, for `in`; a set if the array is long."""
+    if len(items) < LONG_ARRAY:
+        return [None if item is None else key(item) for item in items]
+    keys: Collection[Any] = _cached(items, key, _elements)
+    return _store(items, key, _elements, _elements(items, key)) if keys is _ABSENT else keys
+
+
+def has_all(items: list[Any], wanted: list[Any], key: Key, *, is_null_equal: bool = False) -> bool:
+    sought = elements(wanted, key)
+    if None in sought and not is_null_equal:
+        return False
+    there = elements(items, key)
+    if isinstance(sought, frozenset) and len(sought) > len(there):
+        return False
+    return all(item in there for item in sought)
+
+
+def has_any(items: list[Any], wanted: list[Any], key: Key, *, is_null_equal: bool = False) -> bool:
+    some, others = sorted((items, wanted), key=len)
+    there = elements(others, key)
+    return any(item in there and (is_null_equal or item is not None) for item in elements(some, key))
+
+
+def positions_of(items: list[Any], wanted: Any, key: Key) -> Sequence[int] | None:
+    """The positions of an element, from 1, in order. None: the array is short, or this is its first lookup, for which
+    an index does not pay."""
+    if len(items) < LONG_ARRAY:
+        return None
+    positions = _cached(items, key, _positions)
+    if positions is _ABSENT:
+        _store(items, key, _positions, ...)
+        return None
+    if positions is ...:
+        positions = _store(items, key, _positions, _positions(items, key))
+    return None if positions is None else positions.get(None if wanted is None else key(wanted), ())

@@ -1,0 +1,235 @@
+"""Arithmetic of dates, times and intervals, as PostgreSQL does it.
+
+    Jan 31 + 1 month = Feb 29      months first, cut at the end of the month; then days; then the clock
+    1 month * 1.5 = 1 month 15 days     a fraction of a month goes to days, a fraction of a day to the clock
+
+Plain functions on Python values. Months and days are added to a timestamp with time zone on the clock of the session's
+zone. Moments are Python's, years 1 to 9999; a result outside of them raises DatetimeOutOfRange.
+"""
+from __future__ import annotations
+
+import calendar
+import math
+from collections.abc import Callable
+from datetime import UTC, date, datetime, time, timedelta
+from typing import TypeVar
+
+from phantomdb.core.errors.statements import DatetimeOutOfRange, DivisionByZero, FeatureNotSupported
+from phantomdb.core.functions.moments import zones
+from phantomdb.core.values import Interval
+from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, at_midnight, clock_of, is_infinite
+
+MICROSECONDS_PER_SECOND = 1_000_000
+MICROSECONDS_PER_HOUR = 3600 * MICROSECONDS_PER_SECOND
+MICROSECOND = timedelta(microseconds=1)
+EPOCH = datetime(1970, 1, 1)
+EPOCH_UTC = EPOCH.replace(tzinfo=UTC)
+DAYS_PER_MONTH = 30                  # for results that need an interval's months as days
+SECONDS_PER_DAY = 86_400
+_MAX_INT32, _MAX_INT64 = (1 << 31) - 1, (1 << 63) - 1
+
+
+def interval(months: int, days: int, microseconds: int) -> Interval:
+    """DatetimeOutOfRange: more than 32 bits of months or days, or 64 of microseconds."""
+    if abs(months) > _MAX_INT32 or abs(days) > _MAX_INT32 or abs(microseconds) > _MAX_INT64:
+        raise DatetimeOutOfRange("interval out of range")
+    return Interval(months, days, microseconds)
+
+
+def midnight(day: date) -> datetime:
+    if is_infinite(day):
+        return at_midnight(day)
+    return datetime(day.year, day.month, day.day)
+
+
+# ---- moments and intervals
+
+def add_days(day: date, days: int) -> date:
+    try:
+        return day + timedelta(days=days)
+    except OverflowError:
+        raise DatetimeOutOfRange("date out of range") from None
+
+
+def _add_calendar(local: datetime, months: int, days: int) -> datetime:
+    try:
+        if months and not is_infinite(local):
+            year, month = divmod(local.year * 12 + local.month - 1 + months, 12)
+            last_day = calendar.monthrange(year, month + 1)[1]
+            local = local.replace(year=year, month=month + 1, day=min(local.day, last_day))
+        return local + timedelta(days=days) if days else local
+    except (OverflowError, ValueError):
+        raise DatetimeOutOfRange("timestamp out of range") from None
+
+
+def _add_clock(moment: datetime, microseconds: int) -> datetime:
+    try:
+        return moment + timedelta(microseconds=microseconds)
+    except OverflowError:
+        raise DatetimeOutOfRange("timestamp out of range") from None
+
+
+def add(local: datetime, span: Interval) -> datetime:
+    return _add_clock(_add_calendar(local, span.months, span.days), span.microseconds)
+
+
+def add_moment(moment: datetime, span: Interval) -> datetime:
+    """Adds to a timestamp with time zone."""
+    if span.months or span.days:
+        if zones.is_session_time(moment):
+            return add(moment, span)
+        # two steps, since the zone's offset may change between them
+        for months, days in ((span.months, 0), (0, span.days)):
+            if months or days:
+                moment = zones.to_moment(_add_calendar(zones.to_local(moment), months, days))
+    return _add_clock(moment, span.microseconds)
+
+
+def difference(a: datetime, b: datetime) -> Interval:
+    """a - b, in days and microseconds."""
+    microseconds = (a - b) // MICROSECOND
+    days = abs(microseconds) // MICROSECONDS_PER_DAY * (-1 if microseconds < 0 else 1)
+    return Interval(0, days, microseconds - days * MICROSECONDS_PER_DAY)
+
+
+def age(a: datetime, b: datetime) -> Interval:
+    """a - b in years, months and days of the calendar. Both are without zone."""
+    if is_infinite(a) or is_infinite(b):
+        raise DatetimeOutOfRange("timestamp out of range")
+    if a < b:
+        return negate(age(b, a))
+    months = (a.year - b.year) * 12 + a.month - b.month
+    days = a.day - b.day
+    clock = clock_of(a.time()) - clock_of(b.time())
+    if clock < 0:
+        clock, days = clock + MICROSECONDS_PER_DAY, days - 1
+    while days < 0:
+        days, months = days + calendar.monthrange(b.year, b.month)[1], months - 1
+    return Interval(months, days, clock)
+
+
+def date_bin(stride: Interval, moment: datetime, origin: datetime) -> datetime:
+    """The start of the bin that `moment` is in; bins are `stride` long and one begins at `origin`."""
+    if stride.months:
+        raise FeatureNotSupported("timestamps cannot be binned into intervals containing months or years")
+    step = stride.days * MICROSECONDS_PER_DAY + stride.microseconds
+    if step <= 0:
+        raise DatetimeOutOfRange("stride must be greater than zero")
+    if is_infinite(moment):
+        return moment
+    distance = (moment - origin) // MICROSECOND
+    return _add_clock(origin, distance - distance % step)
+
+
+# ---- intervals
+
+def negate(span: Interval) -> Interval:
+    return interval(-span.months, -span.days, -span.microseconds)
+
+
+def sum_of(a: Interval, b: Interval) -> Interval:
+    return interval(a.months + b.months, a.days + b.days, a.microseconds + b.microseconds)
+
+
+def multiply(span: Interval, factor: float) -> Interval:
+    return _scaled(span, lambda part: part * factor)
+
+
+def divide(span: Interval, divisor: float) -> Interval:
+    if divisor == 0:
+        raise DivisionByZero
+    return _scaled(span, lambda part: part / divisor)
+
+
+def _to_microsecond(number: float) -> float:
+    return round(number * 1e6) / 1e6
+
+
+def _scaled(span: Interval, scale: Callable[[float], float]) -> Interval:
+    """Scales each part; a fraction of a month goes to the days, a fraction of a day to the clock. Like PostgreSQL, this
+    computes with floats."""
+    try:
+        months_exact, days_exact, clock = scale(float(span.months)), scale(float(span.days)), scale(
+            float(span.microseconds))
+        months, days = int(months_exact), int(days_exact)
+        rest_days = _to_microsecond((months_exact - months) * DAYS_PER_MONTH)
+        rest_seconds = _to_microsecond((days_exact - days + rest_days - int(rest_days)) * SECONDS_PER_DAY)
+        if abs(rest_seconds) >= SECONDS_PER_DAY:
+            carried = int(rest_seconds / SECONDS_PER_DAY)
+            days, rest_seconds = days + carried, rest_seconds - carried * SECONDS_PER_DAY
+        return interval(months, days + int(rest_days), round(clock + rest_seconds * MICROSECONDS_PER_SECOND))
+    except (OverflowError, ValueError):                      # infinity, NaN
+        raise DatetimeOutOfRange("interval out of range") from None
+
+
+def _carried(large: int, small: int, per_large: int) -> tuple[int, int]:
+    """Converts as many `small` units into large ones as possible; both results have one sign."""
+    whole = int(math.copysign(abs(small) // per_large, small))
+    large, small = large + whole, small - whole * per_large
+    if large > 0 > small:
+        return large - 1, small + per_large
+    if large < 0 < small:
+        return large + 1, small - per_large
+    return large, small
+
+
+def justify_hours(span: Interval) -> Interval:
+    days, microseconds = _carried(span.days, span.microseconds, MICROSECONDS_PER_DAY)
+    return interval(span.months, days, microseconds)
+
+
+def justify_days(span: Interval) -> Interval:
+    months, days = _carried(span.months, span.days, DAYS_PER_MONTH)
+    return interval(months, days, span.microseconds)
+
+
+def justify_interval(span: Interval) -> Interval:
+    """justify_hours() and justify_days() together; all parts of the result have one sign."""
+    months, days, microseconds = span
+    whole = abs(microseconds) // MICROSECONDS_PER_DAY * (-1 if microseconds < 0 else 1)
+    days, microseconds = days + whole, microseconds - whole * MICROSECONDS_PER_DAY
+    whole = abs(days) // DAYS_PER_MONTH * (-1 if days < 0 else 1)
+    months, days = months + whole, days - whole * DAYS_PER_MONTH
+    if months > 0 and (days < 0 or (days == 0 and microseconds < 0)):
+        months, days = months - 1, days + DAYS_PER_MONTH
+    elif months < 0 and (days > 0 or (days == 0 and microseconds > 0)):
+        months, days = months + 1, days - DAYS_PER_MONTH
+    if days > 0 > microseconds:
+        days, microseconds = days - 1, microseconds + MICROSECONDS_PER_DAY
+    elif days < 0 < microseconds:
+        days, microseconds = days + 1, microseconds - MICROSECONDS_PER_DAY
+    return interval(months, days, microseconds)
+
+
+# ---- periods
+
+Instant = TypeVar("Instant", datetime, time)
+
+
+def overlaps(start: Instant | None, stop: Instant | None, other_start: Instant | None,
+             other_stop: Instant | None) -> bool | None:
+    """Whether two periods have a moment in common. A period includes its start but not its end, unless both are the
+    same. Its ends may come in either order. An unknown end gives NULL if the answer depends on it."""
+    first, second = _period(start, stop), _period(other_start, other_stop)
+    if first is None or second is None:
+        return None
+    (a, a_end), (b, b_end) = first, second
+    if a == b:                           # both periods include their start
+        return None if a_end is None or b_end is None else True
+    if a > b:
+        (a, a_end), (b, b_end) = second, first
+    if a_end is None:
+        return None
+    if b < a_end:
+        return True
+    # the first period ends before the second begins; if the second has an unknown end, the answer is unknown
+    return None if b_end is None else False
+
+
+def _period(start: Instant | None, stop: Instant | None) -> tuple[Instant, Instant | None] | None:
+    """(earlier end, later end); an end that is NULL comes last."""
+    if start is None:
+        return None if stop is None else (stop, None)
+    if stop is None or start <= stop:
+        return start, stop
+    return stop, start

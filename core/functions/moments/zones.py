@@ -1,0 +1,59 @@
+"""Converts between moments and the clocks of time zones.
+
+    local 2024-03-10 02:30, America/New_York   skipped by the clock: read with the offset before the change, 07:30 UTC
+    local 2024-11-03 01:30, America/New_York   shown twice: the second time, 06:30 UTC
+
+A zone is an IANA name, a common abbreviation, or a POSIX offset, whose sign counts west of Greenwich ('+02' is
+two hours behind UTC), as in PostgreSQL.
+"""
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta, timezone, tzinfo
+
+from phantomdb.core import context
+from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
+from phantomdb.core.values import Interval
+from phantomdb.core.values.moments import in_utc
+from phantomdb.core.values.time_zones import abbreviations, zone_named
+
+
+def zone_of(name: str) -> tzinfo:
+    """The zone that AT TIME ZONE names. InvalidParameterValue: there is no such zone."""
+    if (abbreviation := abbreviations().get(name.upper())) is not None:
+        return timezone(abbreviation[0], name.upper())
+    return zone_named(name)
+
+
+def zone_of_interval(offset: Interval) -> tzinfo:
+    """The zone at an offset from UTC. InvalidParameterValue: the interval has months or days, or is too long."""
+    if offset.months or offset.days:
+        raise InvalidParameterValue(f'interval time zone "{offset}" must not include months or days')
+    span = timedelta(microseconds=offset.microseconds - offset.microseconds % 1_000_000)
+    if not timedelta(hours=-24) < span < timedelta(hours=24):
+        raise InvalidParameterValue(f'interval time zone "{offset}" is out of range')
+    return timezone(span)
+
+
+def session_zone() -> tzinfo:
+    return context.current().zone
+
+
+def is_session_time(moment: datetime) -> bool:
+    """Whether a finite moment needs no conversion, since it and the session are both in UTC."""
+    return moment.tzinfo is UTC and moment.__class__ is datetime and not moment.fold and (
+        (running := context.running()) is not None and running.timezone == "UTC")
+
+
+def to_local(moment: datetime, zone: tzinfo | None = None) -> datetime:
+    """What clocks in `zone` (None: the session's) show at `moment`."""
+    if zone is None and is_session_time(moment):
+        return datetime.combine(moment, moment.time())
+    try:
+        return moment.astimezone(zone or session_zone()).replace(tzinfo=None, fold=0)
+    except (OverflowError, ValueError):
+        raise DatetimeOutOfRange(f"timestamp out of range: {moment}") from None
+
+
+def to_moment(local: datetime, zone: tzinfo | None = None) -> datetime:
+    """The moment, in UTC, at which clocks in `zone` (None: the session's) show `local`."""
+    return in_utc(local, zone or session_zone())

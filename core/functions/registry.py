@@ -1,0 +1,323 @@
+"""The registry of functions and operators. Each is defined once, in Python, optionally with DuckDB's form of it.
+
+    name, argument types  --resolve()-->  Overload, with the type to which each argument is converted
+
+The Python function is the definition: the row executor calls it. `duckdb` computes the same value faster in the vector
+executor, which calls the Python function row by row where `duckdb` is None. tests/property/test_functions.py compares
+the two.
+
+Resolution follows PostgreSQL 15, chapter 10. It takes the overload that most arguments fit unchanged, then the one with
+the most preferred types. An untyped literal has the type of the other argument, else text, else a preferred type.
+"""
+from __future__ import annotations
+
+import sys
+from bisect import bisect_right
+from collections.abc import Callable, Sequence
+from enum import StrEnum
+from functools import cache, partial
+from importlib import import_module
+from typing import Any, Protocol
+
+from phantomdb.core._ext.dataclass import dataclass, replace
+from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
+from phantomdb.core.functions.index import NAMES
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.values import BOOL, Kind, Type, coercion
+
+
+class FunctionKind(StrEnum):
+    SCALAR = "scalar"
+    AGGREGATE = "aggregate"
+    WINDOW = "window"                    # only with OVER
+    TABLE = "table"                      # yields rows
+
+
+class Volatility(StrEnum):
+    IMMUTABLE = "immutable"              # the value depends on the arguments alone, so planning may compute it
+    STABLE = "stable"                    # ... and is constant within a statement: now()
+    VOLATILE = "volatile"                # random(), nextval()
+
+
+class Typed(Protocol):
+    """An expression of a plan, which has a type."""
+
+    @property
+    def type(self) -> Type: ...
+
+
+class Like(StrEnum):
+    """Argument and result types that depend on each other."""
+
+    ANY = "any"                          # any type, each on its own
+    SINGLE = "anynonarray"               # ... but no array
+    ELEMENT = "anyelement"               # the common type of all such arguments
+    ARRAY = "anyarray"                   # array of ELEMENT
+
+
+Pattern = Type | Like
+# The duckdb form: a template with {0}, {1}, ... for the arguments (already in parentheses where needed; `{{` for a
+# brace), or a function of (arguments as SQL text, their types, result type) -> SQL text; None: no form for these types.
+# forms.py has helpers and the marks that forms may contain; vector/functions.py fills them in.
+DuckForm = str | Callable[[Sequence[str], Sequence[Type], Type], str | None]
+
+
+@dataclass(frozen=True, slots=True)
+class Overload:
+    name: str
+    kind: FunctionKind
+    arguments: tuple[Pattern, ...]
+    result: Pattern | Callable[[Sequence[Type]], Type]       # the type of a table function's one column
+    python: Callable[..., Any]           # scalar: values -> value; aggregate: see functions/aggregates.py
+    duckdb: DuckForm | None = None
+    is_variadic: bool = False            # the last argument may repeat, or be absent
+    optional: int = 0                    # how many arguments at the end may be left out
+    is_strict: bool = True               # NULL in, NULL out: `python` never sees None
+    takes_types: bool = False            # `python` gets the tuple of argument types before the arguments
+    is_made_for_types: bool = False      # `python` gets the tuple of argument types and gives the function
+    volatility: Volatility = Volatility.IMMUTABLE
+    is_long: bool = False                # a call may take seconds, so it gets the statement's cancellation
+    summary: str = ""                    # one line for docs/functions.md
+    # table functions with more than one column: their names and types
+    columns: tuple[tuple[str, Type], ...] = ()
+    # ... that depend on the argument types; resolve() puts them into `columns`; None: the types do not fit
+    columns_of: Callable[[Sequence[Type]], tuple[tuple[str, Type], ...] | None] | None = None
+
+    def accepts_count(self, count: int) -> bool:
+        most = len(self.arguments)
+        if self.is_variadic:
+            return count >= most - 1 - self.optional
+        return most - self.optional <= count <= most
+
+    def pattern(self, index: int) -> Pattern:
+        return self.arguments[min(index, len(self.arguments) - 1)]
+
+
+@dataclass(frozen=True, slots=True)
+class Resolved:
+    """An overload, the types to which its arguments are converted, and the type of its value. `python` of the overload
+    is bound to these types already."""
+
+    overload: Overload
+    arguments: tuple[Type, ...]
+    result: Type
+
+
+_OVERLOADS: dict[str, list[Overload]] = {}
+_RANKS = {module: rank for rank, module in enumerate(NAMES)}
+_RANKS_OF_OVERLOADS: dict[str, list[int]] = {}
+_VOLATILITIES: dict[str, Volatility | None] = {}            # by name; None: its overloads differ
+CACHED_RESOLUTIONS = 4096
+_Key = tuple[str, tuple[Type, ...], tuple[bool, ...], tuple[str, ...]]
+_RESOLUTIONS: Bounded[_Key, tuple[Sequence[Overload] | None, int, Resolved | None]] = Bounded(CACHED_RESOLUTIONS)
+
+
+def register(overload: Overload) -> Overload:
+    """Adds an overload; modules of functions call this while they load. Overloads of a name are kept in the order of
+    their modules in index.py, whichever was loaded first."""
+    rank = _RANKS.get(_defining_module(), len(_RANKS))
+    ranks = _RANKS_OF_OVERLOADS.setdefault(overload.name, [])
+    position = bisect_right(ranks, rank)
+    ranks.insert(position, rank)
+    _OVERLOADS.setdefault(overload.name, []).insert(position, overload)
+    if _VOLATILITIES.setdefault(overload.name, overload.volatility) is not overload.volatility:
+        _VOLATILITIES[overload.name] = None
+    return overload
+
+
+def _defining_module() -> str:
+    """The module whose top level called register(), directly or through helpers."""
+    frame = sys._getframe(2)
+    while frame.f_code.co_name != "<module>" and frame.f_back is not None:
+        frame = frame.f_back
+    name: str = frame.f_globals["__name__"]
+    return name.removeprefix("phantomdb.core.")
+
+
+def overloads(name: str) -> Sequence[Overload]:
+    if name in _waiting():
+        _load(name)
+    return _OVERLOADS.get(name, ())
+
+
+def volatility_of(name: str, arguments: Sequence[Typed]) -> Volatility:
+    """The volatility of a function, or of a part of the language such as AND, IS NULL and IN."""
+    if name in _waiting():
+        _load(name)
+    volatility = _VOLATILITIES.get(name, Volatility.IMMUTABLE)
+    if volatility is not None:
+        return volatility
+    return resolve(name, [argument.type for argument in arguments]).overload.volatility
+
+
+def all_overloads() -> list[Overload]:
+    for module in NAMES:
+        import_module(f"phantomdb.core.{module}")
+    return [overload for name in sorted(_OVERLOADS) for overload in _OVERLOADS[name]]
+
+
+# -------------------------------------------------------------------- the modules that register functions
+
+@cache
+def _waiting() -> set[str]:
+    """Names whose modules may not be loaded yet."""
+    return {name for names in NAMES.values() for name in names}
+
+
+def _load(name: str) -> None:
+    for module, names in NAMES.items():
+        if name in names:
+            import_module(f"phantomdb.core.{module}")
+    _waiting().discard(name)
+
+
+def resolve(name: str, types: Sequence[Type], *, untyped: Sequence[bool] | None = None,
+            position: int | None = None) -> Resolved:
+    """The overload of `name` for arguments of `types`. `untyped[i]`: the argument is a quoted literal or a
+    text parameter, which takes the type that the overload needs. UndefinedFunction: no overload fits."""
+    free = tuple(untyped) if untyped is not None else tuple(type_.kind is Kind.NULL for type_ in types)
+    candidates = overloads(name)
+    key = (name, tuple(types), free, tuple([type_.aliases for type_ in types]))
+    # the cached result holds as long as no overload has been added since
+    cached_candidates, count, resolved = _RESOLUTIONS.get(key, (None, 0, None))
+    if cached_candidates is candidates and count == len(candidates) and resolved is not None:
+        return resolved
+    fits = [fit for overload in candidates if overload.accepts_count(len(types))
+            and (fit := _fit(overload, types, free)) is not None]
+    if fits:
+        best = min(fits, key=lambda fit: fit[0])[1]          # min() takes the first registered of equal costs
+        _RESOLUTIONS.put(key, (candidates, len(candidates), best))
+        return best
+    shown = ["unknown" if u else str(coercion.without_parameters(t)) for t, u in zip(types, free, strict=True)]
+    if name in _FORMS:                                       # these parts of the language take values of one type
+        raise DatatypeMismatch(f"{name.upper()} types {' and '.join(dict.fromkeys(shown))} cannot be matched",
+                               position=position)
+    if not candidates and name in _OF_SEARCH:
+        raise FeatureNotSupported(f"{name}: text search and vectors are not supported", position=position)
+    hint = "; convert the arguments with CAST" if candidates else _hint(name)
+    operator = _SYMBOLS.get(name, name)
+    if operator.replace("_", "a").isidentifier():
+        raise UndefinedFunction(f"function {name}({', '.join(shown)}) does not exist{hint}", position=position)
+    written = f" {operator} ".join(shown[:2]) if len(shown) > 1 else f"{operator} {shown[0]}"
+    raise UndefinedFunction(f"operator does not exist: {written}{hint}", position=position)
+
+
+_OF_SEARCH = frozenset("""
+    to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery setweight ts_rank ts_rank_cd
+    ts_headline
+    similarity word_similarity show_trgm unaccent l2_distance cosine_distance inner_product
+    <-> <=> <#> <% %>""".split())
+_FORMS = {"coalesce", "greatest", "least"}
+# PostgreSQL's operator for each word of the language, as its messages name it.
+_SYMBOLS = {
+    "negate": "-", "in": "=", "between": ">=", "between symmetric": ">=", "is distinct from": "=",
+    "is not distinct from": "=", "like": "~~", "ilike": "~~*", "not like": "!~~", "not ilike": "!~~*",
+    "at time zone": "timezone", "similar to": "~", "not similar to": "!~"}
+
+
+# Names that other databases use.
+_ELSEWHERE = {
+    name: here for here, names in {
+        "coalesce()": "ifnull isnull nvl", "CASE WHEN ... END": "iif decode if", "string_agg()": "group_concat listagg",
+        "now()": "getdate sysdate", "current_date": "curdate", "to_char()": "strftime date_format",
+        "strpos()": "instr charindex locate", "RETURNING": "last_insert_rowid last_insert_id",
+        "random()": "rand", "=": "==", "extract(epoch FROM ...)": "unixepoch unix_timestamp",
+        "->": "json_extract json_value", "to_timestamp()": "from_unixtime", "length()": "len datalength",
+        "gen_random_uuid()": "newid uuid", "date + INTERVAL '1 day'": "dateadd date_add adddate date_sub",
+        "date - date": "datediff", "extract(year FROM ...)": "year month day hour minute second",
+        "CAST": "convert"}.items() for name in names.split()}
+
+
+def _hint(name: str) -> str:
+    if name in _ELSEWHERE:
+        return f"; PostgreSQL's SQL has {_ELSEWHERE[name]}"
+    if not name.isidentifier():                              # an operator
+        return ""
+    import difflib
+    known = sorted({*_OVERLOADS, *_waiting()})
+    near = difflib.get_close_matches(name, filter(str.isidentifier, known), 1, 0.8)
+    return f"; did you mean {near[0]}()?" if near else ""
+
+
+def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tuple[tuple[int, ...], Resolved] | None:
+    """(cost, resolved overload), or None if an argument does not convert to the overload's type. These lower the cost,
+    the most important first: more arguments that need no conversion; an untyped argument with the type of the other
+    one; more conversions to preferred types; untyped arguments as text, else as a preferred type; fewer steps up the
+    numeric tower."""
+    element = _element(overload, types, free)
+    wanted: list[Type] = []
+    exact = mismatched = preferred = guessed = distance = 0
+    for index, (type_, is_free) in enumerate(zip(types, free, strict=True)):
+        pattern = overload.pattern(index)
+        if pattern is Like.ANY or (pattern is Like.SINGLE and type_.kind is not Kind.ARRAY):
+            target = type_
+        elif pattern is Like.SINGLE:
+            return None
+        elif pattern is Like.ELEMENT:
+            if element is None:
+                return None
+            target = element
+        elif pattern is Like.ARRAY:
+            if element is None:
+                return None
+            target = Type(Kind.ARRAY, element=element)
+        else:
+            assert isinstance(pattern, Type)
+            # an integer becomes the numeric with just enough digits
+            is_whole = pattern == coercion.NUMERIC and type_.kind is Kind.INT
+            target = coercion.exact_decimal(type_) if is_whole else pattern
+        if is_free:
+            guessed += 0 if target.kind is Kind.TEXT else 1 if coercion.is_preferred(target) else 2
+            if len(types) == 2 and not free[1 - index]:
+                mismatched += not coercion.same_shape(target, types[1 - index])
+        elif coercion.same_shape(type_, target):
+            exact += isinstance(pattern, Type)
+        elif coercion.can_cast(type_, target, coercion.Context.IMPLICIT):
+            preferred += coercion.is_preferred(target)
+            distance += coercion.distance(type_, target)     # int4 -> int8 before int4 -> numeric before int4 -> float8
+        else:
+            return None
+        # A declared precision or length does not matter to most functions. Only where an argument may be the result
+        # must all arguments have its type.
+        is_fine = coercion.same_shape(type_, target) and not is_free and overload.result is not Like.ELEMENT
+        wanted.append(type_ if is_fine else target)
+    if overload.result is Like.ELEMENT:
+        result = element
+    elif overload.result is Like.ARRAY:
+        result = Type(Kind.ARRAY, element=element) if element is not None else None
+    elif isinstance(overload.result, Type):
+        result = overload.result
+    else:
+        assert callable(overload.result)
+        result = overload.result(wanted)
+    if result is None:
+        return None
+    if overload.columns_of is not None:
+        if (columns := overload.columns_of(wanted)) is None:
+            return None
+        overload = replace(overload, columns=columns)
+    if overload.takes_types:
+        overload = replace(overload, python=partial(overload.python, tuple(wanted)), takes_types=False)
+    elif overload.is_made_for_types:
+        overload = replace(overload, python=overload.python(tuple(wanted)), is_made_for_types=False)
+    cost = (-exact, mismatched, -preferred, guessed, distance)
+    return cost, Resolved(overload, tuple(wanted), result)
+
+
+def _element(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> Type | None:
+    """The common type of all ELEMENT arguments and of the elements of all ARRAY arguments."""
+    elements = []
+    for index, (type_, is_free) in enumerate(zip(types, free, strict=True)):
+        pattern = overload.pattern(index)
+        if pattern is Like.ELEMENT and not is_free:
+            elements.append(type_)
+        elif pattern is Like.ARRAY and not is_free:
+            if type_.kind is not Kind.ARRAY or type_.element is None:
+                return None
+            elements.append(type_.element)
+    if not elements:
+        return coercion.TEXT if {Like.ELEMENT, Like.ARRAY}.intersection(overload.arguments) else None
+    is_comparison = overload.result == BOOL or overload.name == "nullif"
+    common = coercion.compared_type(elements) if is_comparison else coercion.common_type(elements)
+    # an untyped text beside a numeric(5,2) may be any numeric
+    return coercion.without_parameters(common) if common is not None and any(free) else common

@@ -1,0 +1,66 @@
+"""Changes to parts of a value, for UPDATE ... SET tags[2] = 'x', doc['a']['b'] = '1'.
+
+    with element({a,b}, 4, x)             {a,b,NULL,x}           an array grows as needed
+    with slice({a,b,c}, 2, 3, {x,y})      {a,x,y}
+    with member({"a": 1}, {b,0}, 2)       {"a": 1, "b": [2]}     a number creates an array, any other key an object
+"""
+from __future__ import annotations
+
+from typing import Any
+
+from phantomdb.core.errors.statements import ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed
+from phantomdb.core.functions.arrays import MAX_ITEMS, TEXTS
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import Like
+from phantomdb.core.values import INT, JSON, JSON_NULL
+
+
+def _with_element(items: list[Any] | None, index: int | None, item: Any) -> list[Any]:
+    return _with_slice(items, index, index, [item])
+
+
+def _with_slice(items: list[Any] | None, low: int | None, high: int | None, part: list[Any] | None) -> list[Any]:
+    if low is None or high is None:
+        raise NullValueNotAllowed("array subscript in assignment must not be null")
+    if not 1 <= low <= high + 1 or high > MAX_ITEMS:
+        raise ArraySubscriptError("array subscript out of range")
+    if part is None or len(part) < high - low + 1:
+        raise ArraySubscriptError("source array too small")
+    result = list(items or ())
+    result += [None] * (high - len(result))
+    result[low - 1:high] = part[:high - low + 1]
+    return result
+
+
+def _with_member(document: Any, path: list[str | None], value: Any) -> Any:
+    if any(key is None for key in path):
+        raise NullValueNotAllowed("jsonb subscript in assignment must not be null")
+    return _set(document, [key or "" for key in path], JSON_NULL if value is None else value)
+
+
+def _set(document: Any, path: list[str], value: Any) -> Any:
+    if not path:
+        return value
+    key, *rest = path
+    is_number = key.removeprefix("-").isdecimal()
+    if document is None or document is JSON_NULL:
+        document = [] if is_number else {}
+    if isinstance(document, dict):
+        return {**document, key: _set(document.get(key), rest, value)}
+    if not isinstance(document, list):
+        raise InvalidParameterValue("cannot replace existing key; a scalar of a document has no members")
+    if not is_number:
+        raise InvalidParameterValue(f'path element "{key}" is not an integer')
+    index = int(key) if int(key) >= 0 else len(document) + int(key)
+    if not 0 <= index < MAX_ITEMS:
+        raise InvalidParameterValue(f'path element "{key}" is out of range')
+    items = document + [JSON_NULL] * (index + 1 - len(document))
+    items[index] = _set(document[index] if index < len(document) else None, rest, value)
+    return items
+
+
+scalar("with element", (Like.ARRAY, INT, Like.ELEMENT), Like.ARRAY, _with_element, None, "array[n] = value",
+       is_strict=False)
+scalar("with slice", (Like.ARRAY, INT, INT, Like.ARRAY), Like.ARRAY, _with_slice, None, "array[m:n] = array",
+       is_strict=False)
+scalar("with member", (JSON, TEXTS, JSON), JSON, _with_member, None, "document[key][key] = value", is_strict=False)

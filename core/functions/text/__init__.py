@@ -1,0 +1,1 @@
+"""Functions of texts, bytes and bit strings."""

@@ -1,0 +1,121 @@
+"""A regular expression whose matches can be stopped. The package `regex` compiles it and takes a time limit.
+
+    Expression(translated pattern, flags, pattern as the user wrote it).search(text)      also fullmatch, matches
+
+Backtracking can take almost forever: '^(a+)+$' against many letters a and one other. A match may take a time that
+depends on the length of its text (_seconds), and ends at the deadline of its call. It starts holding the interpreter,
+since most matches end within microseconds; one that takes longer starts again and lets other threads run. Ctrl-C ends
+it. A request cancelled from another thread is noticed only when the match's time is over, so that time is short.
+"""
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+
+from phantomdb.core import context
+from phantomdb.core.errors.statements import InvalidRegularExpression, StatementTooComplex
+
+if TYPE_CHECKING:
+    import regex
+
+MATCH_SECONDS = 0.5
+MATCH_SECONDS_MAX = 10.0
+_CHARACTER_SECONDS = 1e-6                                    # enough for some hundred steps
+_ALONE_SECONDS = 0.02
+_UNCHECKED_MATCHES = 16
+_SHOWN_CHARACTERS = 80
+_Found = TypeVar("_Found")
+
+
+class TimeLimit(Protocol):
+    """The time limit of a call, such as a Cancellation."""
+
+    @property
+    def deadline(self) -> float | None: ...                  # by time.monotonic()
+
+    def check(self) -> None:
+        """Raises when the time is over."""
+
+
+def _seconds(text: str) -> float:
+    """The time for one match. A match whose steps grow in proportion to its text needs far less."""
+    return min(MATCH_SECONDS + len(text) * _CHARACTER_SECONDS, MATCH_SECONDS_MAX)
+
+
+class Expression:
+    """`source` is the translated pattern, `pattern` the user's, for messages. InvalidRegularExpression: `source` does
+    not compile. Methods without a `limit` use the statement's."""
+
+    __slots__ = ("_compiled", "_pattern", "_unchecked")
+
+    def __init__(self, source: str, flags: int, pattern: str) -> None:
+        import regex
+        try:
+            self._compiled = regex.compile(source, flags | regex.VERSION0, cache_pattern=False)
+        except (regex.error, OverflowError, RecursionError, ValueError) as error:
+            raise InvalidRegularExpression(f"invalid regular expression: {error}") from None
+        self._pattern = pattern
+        self._unchecked = 0                                  # matches since the last look at the clock
+
+    def search(self, text: str, limit: TimeLimit | None = None) -> regex.Match[str] | None:
+        """The first match. StatementTooComplex: it takes too long. The limit raises StatementTimeout,
+        StatementCancelled and others."""
+        self._unchecked += 1
+        if self._unchecked >= _UNCHECKED_MATCHES:            # each may have taken almost _ALONE_SECONDS
+            self._check(limit)
+        try:
+            return self._compiled.search(text, timeout=_ALONE_SECONDS)
+        except TimeoutError:
+            return self._longer(text, limit, lambda **limits: self._compiled.search(text, **limits))
+
+    def fullmatch(self, text: str, limit: TimeLimit | None = None) -> regex.Match[str] | None:
+        """The match of the whole text; errors as of search()."""
+        self._unchecked += 1
+        if self._unchecked >= _UNCHECKED_MATCHES:
+            self._check(limit)
+        try:
+            return self._compiled.fullmatch(text, timeout=_ALONE_SECONDS)
+        except TimeoutError:
+            return self._longer(text, limit, lambda **limits: self._compiled.fullmatch(text, **limits))
+
+    def matches(self, text: str, start: int = 0, count: int | None = None, limit: TimeLimit | None = None
+                ) -> list[regex.Match[str]]:
+        """The first `count` matches (None: all) from position `start` on; errors as of search()."""
+        def find(**limits: Any) -> list[regex.Match[str]]:
+            results = []
+            for match in self._compiled.finditer(text, start, **limits):
+                results.append(match)
+                if len(results) == count:
+                    break
+            return results
+        self._unchecked += 1
+        if self._unchecked >= _UNCHECKED_MATCHES:
+            self._check(limit)
+        try:
+            return find(timeout=_ALONE_SECONDS)
+        except TimeoutError:
+            return self._longer(text, limit, find)
+
+    def _check(self, limit: TimeLimit | None) -> TimeLimit | None:
+        self._unchecked = 0
+        limit = limit or context.current().cancellation
+        if limit is not None:
+            limit.check()
+        return limit
+
+    def _longer(self, text: str, limit: TimeLimit | None, match: Callable[..., _Found]) -> _Found:
+        limit, seconds = self._check(limit), _seconds(text)
+        deadline = None if limit is None else limit.deadline
+        left = math.inf if deadline is None else deadline - time.monotonic()
+        try:
+            return match(timeout=min(seconds, max(left, _ALONE_SECONDS)), concurrent=True)
+        except TimeoutError:
+            if limit is not None:
+                # `regex` counts the processor time of all threads, so the deadline may be ahead
+                if deadline is not None and left < seconds:
+                    time.sleep(max(deadline - time.monotonic(), 0.0))
+                limit.check()
+            raise StatementTooComplex("the regular expression takes too long to match: "
+                                      f'"{self._pattern[:_SHOWN_CHARACTERS]}"') from None

@@ -1,0 +1,260 @@
+"""Translates the patterns of SQL into Python's regular expressions, each once.
+
+    like_pattern('a%')              LIKE: a pattern of Python's `re`
+    similar_pattern('(a|b)%')       SIMILAR TO: an Expression, whose matches can be stopped (expressions.py)
+    regular_expression('^a+$')      ~ and regexp_...(): an Expression, too
+
+The syntax is PostgreSQL's: bracket classes, \\m, \\y and the other escapes, flags. Python chooses the match: the first
+alternative that fits, where POSIX takes the longest match; docs/functions.md says so.
+"""
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InvalidEscapeSequence,
+    InvalidParameterValue,
+    InvalidRegularExpression,
+)
+from phantomdb.core.functions.text.expressions import Expression
+
+# -------------------------------------------------------------------- LIKE
+
+
+@lru_cache(maxsize=1024)
+def like_pattern(pattern: str, escape: str = "\\", is_case_blind: bool = False) -> re.Pattern[str]:
+    """InvalidEscapeSequence: the pattern ends with its escape character, or that is more than one character."""
+    if len(escape) > 1:
+        raise InvalidEscapeSequence("invalid escape string: it must be empty or one character")
+    parts, letters = [""], iter(pattern)                 # the text between the % signs
+    for letter in letters:
+        if letter == escape:
+            kept = next(letters, None)
+            if kept is None:
+                raise InvalidEscapeSequence("LIKE pattern must not end with escape character")
+            parts[-1] += re.escape(kept)
+        elif letter == "%":
+            parts.append("")
+        else:
+            parts[-1] += "." if letter == "_" else re.escape(letter)
+    # If the first position of a part does not lead to a match, no later one does. Atomic groups say so, which keeps a
+    # failing match from trying them all.
+    first, last = parts[0], parts[-1]
+    text = first if len(parts) == 1 else first + "".join(f"(?>.*?{part})" for part in parts[1:-1] if part) + ".*" + last
+    return re.compile(text, re.DOTALL | (re.IGNORECASE if is_case_blind else 0))
+
+
+# -------------------------------------------------------------------- SIMILAR TO
+
+_UNCHANGED_IN_SIMILAR = set("|*+?{}()")
+
+
+@lru_cache(maxsize=1024)
+def similar_pattern(pattern: str, escape: str | None = "\\") -> Expression:
+    """The expression must match the whole text. In a pattern of three parts, separated by escape and quote, the middle
+    part is the only group."""
+    if escape is not None and len(escape) > 1:
+        raise InvalidEscapeSequence("invalid escape string: it must be empty or one character")
+    pieces: list[str] = []
+    position, separators = 0, 0
+    while position < len(pattern):
+        letter = pattern[position]
+        position += 1
+        if letter == escape:
+            if position == len(pattern):
+                raise InvalidEscapeSequence("pattern must not end with escape character")
+            kept = pattern[position]
+            position += 1
+            if kept == '"':
+                separators += 1
+                if separators > 2:
+                    raise InvalidRegularExpression("an SQL regular expression has at most two separators")
+                # the outer parts match as little as possible, so the middle matches as much as it can
+                pieces.append("){1,1}?(" if separators == 1 else "){1,1}(?:")
+            else:
+                pieces.append(_ESCAPES.get(kept) or re.escape(kept))         # \\m is the start of a word
+        elif letter == "[":
+            bracket, position = _bracket(pattern, position, escape)
+            pieces.append(bracket)
+        elif letter == "(":
+            pieces.append("(?:")
+        else:
+            pieces.append({"%": ".*", "_": "."}.get(letter)
+                          or (letter if letter in _UNCHANGED_IN_SIMILAR else re.escape(letter)))
+    body = "".join(pieces)
+    if separators == 2:
+        first, middle, last = re.split(r"\)\{1,1\}\??\((?:\?:)?", body)
+        shortest = re.sub(r"(?<!\\)([*+?}])", r"\1?", first)
+        body = f"(?:{shortest})({middle})(?:{last})"
+    return Expression(f"(?:{body})", re.DOTALL, pattern)
+
+
+# -------------------------------------------------------------------- regular expressions
+
+_CLASSES = {"alpha": "^\\W\\d_", "digit": "\\d", "alnum": "^\\W_", "space": "\\s", "word": "\\w", "upper": "A-Z",
+            "lower": "a-z", "punct": "!-/:-@\\[-`{-~", "blank": " \\t", "cntrl": "\\x00-\\x1f\\x7f",
+            "xdigit": "0-9A-Fa-f",
+            "graph": "!-~", "print": " -~", "ascii": "\\x00-\\x7f"}
+# Python can write these classes only as a negated set; beside other members of a bracket they are ranges
+_MIXED = {"alpha": "A-Za-z\u00aa-\u02af\u0370-\u1fff\u2c00-\ud7ff\uf900-\ufdff", "alnum":
+          "0-9A-Za-z\u00aa-\u02af\u0370-\u1fff\u2c00-\ud7ff\uf900-\ufdff"}
+_ESCAPES = {"m": r"\b(?=\w)", "M": r"\b(?<=\w)", "y": r"\b", "Y": r"\B", "A": r"\A", "Z": r"\Z", "a": r"\x07",
+            "b": r"\x08", "B": r"\\", "e": r"\x1b", "f": r"\f", "n": r"\n", "r": r"\r", "t": r"\t", "v": r"\v",
+            "d": r"\d", "D": r"\D", "s": r"\s", "S": r"\S", "w": r"\w", "W": r"\W", "0": r"\x00"}
+
+
+@lru_cache(maxsize=1024)
+def regular_expression(pattern: str, flags: str = "") -> Expression:
+    """Flags: i ignores case; n (or m) is newline-sensitive, p and w partly so; x allows blanks and comments; q takes
+    the pattern as plain text; c, s and t are the defaults; callers handle g.
+
+    InvalidParameterValue: the flag is unknown. InvalidRegularExpression: the pattern is not valid.
+    """
+    if pattern.startswith("***="):
+        pattern, flags = pattern[4:], flags + "q"
+    elif pattern.startswith("***:"):
+        pattern = pattern[4:]
+    if (match := re.match(r"\(\?([a-z]+)\)", pattern)) and "q" not in flags:
+        flags, pattern = flags + match.group(1), pattern[match.end():]
+    options, is_line_sensitive, is_literal = re.DOTALL, False, False
+    for flag in flags:
+        match flag:
+            case "i":
+                options |= re.IGNORECASE
+            case "c":
+                options &= ~re.IGNORECASE
+            case "n" | "m":
+                options, is_line_sensitive = options & ~re.DOTALL, True
+            case "p":
+                options, is_line_sensitive = options & ~re.DOTALL, False
+            case "w":
+                options, is_line_sensitive = options | re.DOTALL, True
+            case "s":
+                options, is_line_sensitive = options | re.DOTALL, False
+            case "x":
+                options |= re.VERBOSE
+            case "q":
+                is_literal = True
+            case "t" | "g":
+                pass
+            case "b" | "e":
+                raise FeatureNotSupported(f'regular expressions of the kind "{flag}" are not supported')
+            case _:
+                raise InvalidParameterValue(f'invalid regular expression option: "{flag}"')
+    if is_literal:
+        return Expression(re.escape(pattern), options & ~re.VERBOSE, pattern)
+    source = _translate(pattern, is_line_sensitive, bool(options & re.DOTALL))
+    return Expression(source, options, pattern)
+
+
+_LINE_START, _LINE_END = r"(?m:^)", r"(?m:$)"
+
+
+def _translate(pattern: str, is_line_sensitive: bool, dot_is_all: bool) -> str:
+    pieces: list[str] = []
+    position, after_quantifier = 0, False
+    while position < len(pattern):
+        letter = pattern[position]
+        position += 1
+        is_quantifier = letter in "*+?" or (letter == "{" and pattern[position:position + 1].isdigit())
+        if is_quantifier and (after_quantifier or pieces[-1:] in ([_LINE_START], [_LINE_END], [r"\A"], [r"\Z"])):
+            raise InvalidRegularExpression("invalid regular expression: quantifier operand invalid")
+        after_quantifier = is_quantifier
+        if letter == "\\":
+            piece, position = _escape(pattern, position)
+        elif letter == "[":
+            if pattern.startswith(("[:<:]]", "[:>:]]"), position):
+                piece = _ESCAPES["m" if pattern[position + 2] == "<" else "M"]
+                position += 6
+            else:
+                piece, position = _bracket(pattern, position, "\\", excludes_newline=not dot_is_all)
+        elif letter == "^":
+            piece = _LINE_START if is_line_sensitive else r"\A"
+        elif letter == "$":
+            piece = _LINE_END if is_line_sensitive else r"\Z"
+        elif letter == "(" and pattern.startswith("?", position):
+            match = re.compile(r"\?(?::|=|!|<=|<!|#[^)]*)").match(pattern, position)
+            if match is None:
+                raise InvalidRegularExpression("invalid regular expression: quantifier operand invalid")
+            piece, position = "(" + match.group(), match.end()
+        elif is_quantifier:
+            end = pattern.find("}", position) + 1 if letter == "{" else position
+            if letter == "{" and not re.fullmatch(r"\d+(,\d*)?\}", pattern[position:end]):
+                raise InvalidRegularExpression("invalid regular expression: invalid repetition count(s)")
+            end += pattern.startswith("?", end)
+            piece, position = pattern[position - 1:end], end
+        elif letter == "{":
+            piece = r"\{"
+        else:
+            piece = letter
+        pieces.append(piece)
+    return "".join(pieces)
+
+
+def _escape(pattern: str, position: int) -> tuple[str, int]:
+    """Translates the escape whose backslash is at `position` - 1; returns its translation and end."""
+    if position == len(pattern):
+        raise InvalidRegularExpression("invalid regular expression: invalid escape \\ sequence")
+    letter = pattern[position]
+    if letter.isdigit() and letter != "0":
+        match = re.compile(r"\d{1,2}", re.ASCII).match(pattern, position)
+        assert match is not None
+        return f"(?:\\{match.group()})", match.end()
+    if hexadecimal := re.compile(r"x[0-9a-fA-F]+|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}").match(pattern, position):
+        code = int(hexadecimal.group()[1:], 16)
+        if code > 0x10FFFF:
+            raise InvalidRegularExpression("invalid regular expression: invalid escape \\ sequence")
+        return re.escape(chr(code)), hexadecimal.end()
+    if letter == "c" and position + 1 < len(pattern):
+        return re.escape(chr(ord(pattern[position + 1]) & 31)), position + 2
+    if letter in _ESCAPES:
+        return _ESCAPES[letter], position + 1
+    if letter.isalnum():
+        raise InvalidRegularExpression("invalid regular expression: invalid escape \\ sequence")
+    return re.escape(letter), position + 1
+
+
+def _bracket(pattern: str, position: int, escape: str | None, excludes_newline: bool = False) -> tuple[str, int]:
+    """Translates the bracket expression whose [ is at `position` - 1; returns its translation and end."""
+    start, members = position, []
+    negated = pattern.startswith("^", position)
+    position += negated
+    first, classes = True, []
+    while True:
+        if position >= len(pattern):
+            raise InvalidRegularExpression("invalid regular expression: brackets [] not balanced")
+        letter = pattern[position]
+        if letter == "]" and not first:
+            break
+        first = False
+        if named := re.compile(r"\[([:.=])(.+?)\1\]").match(pattern, position):
+            kind, name = named.groups()
+            if kind == ":":
+                if name not in _CLASSES:
+                    raise InvalidRegularExpression("invalid regular expression: invalid character class")
+                classes.append(name)
+            elif len(name) == 1:
+                members.append(re.escape(name))
+            else:
+                raise InvalidRegularExpression("invalid regular expression: invalid collating element")
+            position = named.end()
+        elif letter == escape and escape == "\\":
+            piece, position = _escape(pattern, position + 1)
+            members.append(piece)
+        elif letter == escape:
+            members.append(re.escape(pattern[position + 1:position + 2]))
+            position += 2
+        else:
+            # a hyphen between two letters is a range in both syntaxes
+            members.append("-" if letter == "-" else re.escape(letter))
+            position += 1
+    if len(classes) == 1 and not members and _CLASSES[classes[0]].startswith("^"):
+        body = _CLASSES[classes[0]]
+        return (f"[{body[1:]}]" if negated else f"[{body}]"), position + 1
+    body = "".join(_MIXED.get(name, _CLASSES[name]) for name in classes) + "".join(members)
+    if not body:
+        raise InvalidRegularExpression(f"invalid regular expression: empty brackets at {start}")
+    newline = "\\n" if negated and excludes_newline else ""
+    return f"[{'^' * negated}{body}{newline}]", position + 1

@@ -1,0 +1,281 @@
+"""Pattern matching: LIKE, SIMILAR TO and regular expressions. pattern_syntax.py translates the patterns."""
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.functions.forms import ASCII, fast
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.text.pattern_syntax import like_pattern, regular_expression, similar_pattern
+from phantomdb.core.support.pattern import pattern
+from phantomdb.core.values import BOOL, INT, TEXT, Type, array
+from phantomdb.core.values.lengths import limited
+
+if TYPE_CHECKING:
+    import regex
+
+    Match = regex.Match[str]
+
+# -------------------------------------------------------------------- LIKE
+
+def _like(text: str, pattern: str, escape: str = "\\") -> bool:
+    return like_pattern(pattern, escape).fullmatch(text) is not None
+
+
+def _ilike(text: str, pattern: str, escape: str = "\\") -> bool:
+    return like_pattern(pattern, escape, True).fullmatch(text) is not None
+
+
+_LITERAL = pattern(r"'(?:[^']|'')*'")
+_NO_ESCAPE = "instr({1}, '\\') = 0"
+
+
+def like_start(pattern: str) -> str:
+    """The text with which every match of a LIKE pattern begins."""
+    prefix, letters = "", iter(pattern)
+    for letter in letters:
+        if letter in "%_":
+            break
+        prefix += next(letters, "") if letter == "\\" else letter
+    return prefix
+
+
+def like_end(pattern: str) -> Any:
+    """The first text after all that begin with like_start(); ... if no text comes after them."""
+    start = like_start(pattern).rstrip("\U0010ffff")
+    if not start:
+        return ...
+    last = ord(start[-1]) + 1
+    return start[:-1] + chr(0xE000 if last == 0xD800 else last)          # half a surrogate pair is not a character
+
+
+def _like_form(prefix: str) -> Any:
+    def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+        if len(arguments) > 2:
+            return None
+        if _LITERAL.fullmatch(arguments[1]) and "\\" not in arguments[1]:
+            return f"({arguments[0]} {prefix}LIKE {arguments[1]})"           # DuckDB optimizes a plain LIKE
+        return fast(_NO_ESCAPE, f"({{0}} {prefix}LIKE {{1}})")(arguments, types, result)
+    return form
+
+
+def _ilike_form(prefix: str) -> Any:
+    def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+        test = f"{ASCII} AND strlen({{1}}) = length({{1}}) AND {_NO_ESCAPE}"
+        return fast(test, f"({{0}} {prefix}ILIKE {{1}})")(arguments, types, result) if len(arguments) == 2 else None
+    return form
+
+
+def _not(function: Callable[..., bool]) -> Callable[..., bool]:
+    return lambda *arguments: not function(*arguments)
+
+
+for _names, _python, _form, _summary in (
+        (("like", "~~"), _like, _like_form, "whether the text matches; % is any text, _ any character"),
+        (("ilike", "~~*"), _ilike, _ilike_form, "LIKE that ignores case")):
+    for _name in _names:
+        _is_symbol = _name.startswith("~")
+        _arguments = (TEXT, TEXT) if _is_symbol else (TEXT, TEXT, TEXT)
+        scalar(_name, _arguments, BOOL, _python, _form(""), _summary, optional=len(_arguments) - 2)
+        scalar(("!" if _is_symbol else "not ") + _name, _arguments, BOOL, _not(_python), _form("NOT "),
+               "the opposite of " + _name, optional=len(_arguments) - 2)
+
+
+scalar("like start", (TEXT,), TEXT, like_start, None, "the start of all texts that match a LIKE pattern; for indexes")
+scalar("like end", (TEXT,), TEXT, like_end, None, "the first text after all that match a LIKE pattern; for indexes")
+
+# -------------------------------------------------------------------- SIMILAR TO
+
+def _similar(text: str, pattern: str, escape: str = "\\") -> bool:
+    return similar_pattern(pattern, escape or None).fullmatch(text) is not None
+
+
+scalar("similar to", (TEXT, TEXT, TEXT), BOOL, _similar, None, "whether the text matches an SQL regular expression",
+       optional=1, is_long=True)
+scalar("not similar to", (TEXT, TEXT, TEXT), BOOL, _not(_similar), None, "the opposite of similar to", optional=1,
+       is_long=True)
+
+# -------------------------------------------------------------------- regular expressions
+
+def _match(flags: str) -> Callable[[str, str], bool]:
+    return lambda text, pattern: regular_expression(pattern, flags).search(text) is not None
+
+
+_PLAIN = pattern(r"'\^?[A-Za-z0-9 _,;:@#%&=<>~-]+\$?'")
+
+
+def _plain_form(is_negated: bool) -> Any:
+    """DuckDB's form for a pattern without operators, which is a search for plain text."""
+    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
+        text, pattern = arguments
+        if not _PLAIN.fullmatch(pattern):
+            return None
+        sought = "'" + pattern[1:-1].removeprefix("^").removesuffix("$") + "'"
+        if pattern[1] == "^" and pattern[-2] == "$":
+            test = f"({text} = {sought})"
+        elif pattern[1] == "^":
+            test = f"starts_with({text}, {sought})"
+        elif pattern[-2] == "$":
+            test = f"suffix({text}, {sought})"
+        else:
+            test = f"contains({text}, {sought})"
+        return f"(NOT {test})" if is_negated else test
+    return form
+
+
+for _symbol, _flags, _summary in (("~", "", "whether the text matches the regular expression"),
+                                  ("~*", "i", "whether the text matches the regular expression, ignoring case")):
+    scalar(_symbol, (TEXT, TEXT), BOOL, _match(_flags), None if _flags else _plain_form(False), _summary,
+           is_long=True)
+    scalar("!" + _symbol, (TEXT, TEXT), BOOL, _not(_match(_flags)), None if _flags else _plain_form(True),
+           "the opposite of " + _symbol, is_long=True)
+
+
+# -------------------------------------------------------------------- regexp_*
+
+def _flags_without_g(name: str, flags: str) -> str:
+    if "g" in flags:
+        raise InvalidParameterValue(f'{name}() does not support the "global" option')
+    return flags
+
+
+def _positive(name: str, value: int, least: int = 1) -> int:
+    if value < least:
+        raise InvalidParameterValue(f'invalid value for parameter "{name}": {value}')
+    return value
+
+
+def _nth(text: str, pattern: str, start: int, n: int, flags: str) -> Match | None:
+    matches = regular_expression(pattern, flags).matches(text, min(start - 1, len(text)), n)
+    return matches[-1] if len(matches) == n else None
+
+
+def regexp_match(text: str, pattern: str, flags: str = "") -> list[str | None] | None:
+    match = regular_expression(pattern, _flags_without_g("regexp_match", flags)).search(text)
+    return None if match is None else list(match.groups()) or [match.group()]
+
+
+def _regexp_count(text: str, pattern: str, start: int = 1, flags: str = "") -> int:
+    expression = regular_expression(pattern, _flags_without_g("regexp_count", flags))
+    return len(expression.matches(text, min(_positive("start", start) - 1, len(text))))
+
+
+def _regexp_instr(text: str, pattern: str, start: int = 1, n: int = 1, endoption: int = 0, flags: str = "",
+                  group: int = 0) -> int:
+    _positive("start", start)
+    _positive("n", n)
+    if endoption not in (0, 1):
+        raise InvalidParameterValue(f'invalid value for parameter "endoption": {endoption}')
+    _positive("subexpr", group, 0)
+    match = _nth(text, pattern, start, n, _flags_without_g("regexp_instr", flags))
+    if match is None or group > len(match.groups()):
+        return 0
+    position = match.end(group) if endoption else match.start(group)
+    return position + 1
+
+
+def _regexp_like(text: str, pattern: str, flags: str = "") -> bool:
+    return regular_expression(pattern, _flags_without_g("regexp_like", flags)).search(text) is not None
+
+
+def _replacement(template: str) -> Callable[[Match], str]:
+    """In `template`, \\1 to \\9 stand for the groups, \\& for the whole match, and \\\\ for a backslash."""
+    pieces = re.split(r"(\\[1-9&\\])", template)
+
+    def fill(match: Match) -> str:
+        filled = []
+        for piece in pieces:
+            if len(piece) == 2 and piece[0] == "\\" and piece[1] in "123456789&\\":
+                if piece[1] == "\\":
+                    filled.append("\\")
+                else:
+                    number = 0 if piece[1] == "&" else int(piece[1])
+                    filled.append((match.group(number) or "") if number <= len(match.groups()) else "")
+            else:
+                filled.append(piece)
+        return "".join(filled)
+    return fill
+
+
+def _regexp_replace(text: str, pattern: str, replacement: str, flags: str = "") -> str:
+    if flags[:1].isdigit():
+        raise InvalidParameterValue(f'invalid regular expression option: "{flags[0]}"')
+    matches = regular_expression(pattern, flags).matches(text, count=None if "g" in flags else 1)
+    return _replaced(text, matches, _replacement(replacement))
+
+
+def _replaced(text: str, matches: Sequence[Match], fill: Callable[[Match], str]) -> str:
+    pieces: list[str] = []
+    last = length = 0
+    for match in matches:
+        pieces += text[last:match.start()], fill(match)
+        length = limited(length + len(pieces[-2]) + len(pieces[-1]))
+        last = match.end()
+    return "".join((*pieces, text[last:]))
+
+
+def _regexp_replace_from(text: str, pattern: str, replacement: str, start: int, n: int = 1, flags: str = "") -> str:
+    _positive("start", start)
+    _positive("n", n, 0)
+    head, tail = text[:start - 1], text[start - 1:]
+    matches = regular_expression(pattern, flags).matches(tail, count=n or None)
+    return head + _replaced(tail, matches if n == 0 else matches[n - 1:], _replacement(replacement))
+
+
+def split_by(text: str, pattern: str, flags: str = "") -> list[str]:
+    """The parts of the text between the matches. An empty match at the end of the text, or right after another match,
+    does not count."""
+    parts, last = [], 0
+    for match in regular_expression(pattern, flags).matches(text):
+        if match.end() == match.start() and match.start() in (last, len(text)):
+            continue
+        parts.append(text[last:match.start()])
+        last = match.end()
+    return [*parts, text[last:]]
+
+
+def _regexp_split_to_array(text: str, pattern: str, flags: str = "") -> list[str]:
+    return split_by(text, pattern, _flags_without_g("regexp_split_to_array", flags))
+
+
+def _regexp_substr(text: str, pattern: str, start: int = 1, n: int = 1, flags: str = "", group: int = 0) -> str | None:
+    _positive("start", start)
+    _positive("n", n)
+    _positive("subexpr", group, 0)
+    match = _nth(text, pattern, start, n, _flags_without_g("regexp_substr", flags))
+    return None if match is None or group > len(match.groups()) else match.group(group)
+
+
+def _substring_by(text: str, pattern: str) -> str | None:
+    match = regular_expression(pattern).search(text)
+    return None if match is None else match.group(1 if match.groups() else 0)
+
+
+def _substring_similar(text: str, pattern: str, escape: str) -> str | None:
+    match = similar_pattern(pattern, escape or None).fullmatch(text)
+    return None if match is None else match.group(1 if match.groups() else 0)
+
+
+scalar("regexp_match", (TEXT, TEXT, TEXT), array(TEXT), regexp_match, None, "the groups of the first match",
+       optional=1, is_long=True)
+scalar("regexp_count", (TEXT, TEXT, INT, TEXT), INT, _regexp_count, None, "the number of matches", optional=2,
+       is_long=True)
+scalar("regexp_instr", (TEXT, TEXT, INT, INT, INT, TEXT, INT), INT, _regexp_instr, None,
+       "the position of the n-th match; 0 if there is none",
+       optional=5, is_long=True)
+scalar("regexp_like", (TEXT, TEXT, TEXT), BOOL, _regexp_like, None, "whether there is a match", optional=1,
+       is_long=True)
+scalar("regexp_replace", (TEXT, TEXT, TEXT, TEXT), TEXT, _regexp_replace, None,
+       "the text with the first match replaced; with flag g, all matches", optional=1, is_long=True)
+scalar("regexp_replace", (TEXT, TEXT, TEXT, INT, INT, TEXT), TEXT, _regexp_replace_from, None,
+       "the text with the n-th match from a position on replaced; 0 replaces all", optional=2, is_long=True)
+scalar("regexp_split_to_array", (TEXT, TEXT, TEXT), array(TEXT), _regexp_split_to_array, None,
+       "the parts between the matches", optional=1, is_long=True)
+scalar("regexp_substr", (TEXT, TEXT, INT, INT, TEXT, INT), TEXT, _regexp_substr, None, "the n-th match", optional=4,
+       is_long=True)
+scalar("substring", (TEXT, TEXT), TEXT, _substring_by, None, "the first match, or its first group",
+       is_long=True)
+scalar("substring", (TEXT, TEXT, TEXT), TEXT, _substring_similar, None,
+       "the part between the separators of an SQL regular expression", is_long=True)

@@ -1,0 +1,146 @@
+"""Quoting of names and literals for SQL, format() and parse_ident()."""
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Any
+
+from phantomdb.core.errors.statements import InvalidParameterValue, NullValueNotAllowed
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import Like
+from phantomdb.core.support.pattern import pattern
+from phantomdb.core.values import BOOL, INT, TEXT, Type, array, casts
+from phantomdb.core.values.lengths import limited
+from phantomdb.core.values.records import read_record, write_record
+
+# Words that need quotes as names, with PostgreSQL's classes: reserved, not for columns, not for functions and types.
+KEYWORDS = {word: kind for kind, words in {
+    "R": """
+        all analyse analyze and any array as asc asymmetric both case cast check collate column constraint create
+        current_catalog current_date current_role current_time current_timestamp current_user default deferrable desc
+        distinct do else end except false fetch for foreign from grant group having in initially intersect into lateral
+        leading limit localtime localtimestamp not null offset on only or order placing primary references returning
+        select session_user some symmetric table then to trailing true union unique user using variadic when where
+        window with""",
+    "T": """
+        authorization binary collation concurrently cross current_schema freeze full ilike inner is isnull join left
+        like natural notnull outer overlaps right similar tablesample verbose""",
+    "C": """
+        between bigint bit boolean char character coalesce dec decimal exists extract float greatest grouping inout int
+        integer interval least national nchar none normalize nullif numeric out overlay position precision real row
+        setof smallint substring time timestamp treat trim values varchar xmlattributes xmlconcat xmlelement xmlexists
+        xmlforest xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable""",
+}.items() for word in words.split()}
+
+
+def quote_ident(name: str) -> str:
+    if re.fullmatch(r"[a-z_][a-z0-9_]*", name) and name not in KEYWORDS:
+        return name
+    return '"' + name.replace('"', '""') + '"'
+
+
+def quote_literal(text: str) -> str:
+    quoted = "'" + text.replace("'", "''") + "'"
+    return "E" + quoted.replace("\\", "\\\\") if "\\" in text else quoted
+
+
+def _quote_any(types: Sequence[Type], value: Any) -> str:
+    return quote_literal(casts.cast(value, types[0], TEXT, True))
+
+
+def _quote_nullable(types: Sequence[Type], value: Any) -> str:
+    return "NULL" if value is None else _quote_any(types, value)
+
+
+scalar("quote_ident", (TEXT,), TEXT, quote_ident, None, "the text quoted as a name in SQL, where needed")
+scalar("quote_literal", (TEXT,), TEXT, quote_literal, None, "the text quoted as a literal in SQL")
+scalar("quote_literal", (Like.ANY,), TEXT, _quote_any, None, "the value quoted as a literal in SQL", takes_types=True)
+scalar("quote_nullable", (TEXT,), TEXT, _quote_nullable, None, "the value quoted as a literal in SQL; NULL for NULL",
+       takes_types=True, is_strict=False)
+scalar("quote_nullable", (Like.ANY,), TEXT, _quote_nullable, None,
+       "the value quoted as a literal in SQL; NULL for NULL",
+       takes_types=True, is_strict=False)
+
+_SPECIFIER = pattern(r"%(?:(\d+)\$)?(-?)(\*(?:(\d+)\$)?|\d*)(.)?", re.DOTALL | re.ASCII)
+
+
+def _format(types: Sequence[Type], template: str | None, *values: Any) -> str | None:
+    """%s writes the value as text, %I as a name, %L as a literal. %n$ chooses the n-th value; a number or * sets the
+    least width."""
+    if template is None:
+        return None
+    next_index = length = 0
+
+    def take(number: str | None) -> tuple[Any, Type]:
+        nonlocal next_index
+        if number is not None:
+            next_index = int(number) - 1
+            if next_index < 0:
+                raise InvalidParameterValue("format specifies argument 0, but arguments are numbered from 1")
+        if next_index >= len(values):
+            raise InvalidParameterValue("too few arguments for format()")
+        next_index += 1
+        return values[next_index - 1], types[next_index]
+
+    def fill(match: re.Match[str]) -> str:
+        nonlocal length
+        number, minus, width, width_number, kind = match.groups()
+        if kind == "%" and not width and not minus and number is None:
+            return "%"
+        if kind is None:
+            raise InvalidParameterValue("unterminated format() type specifier")
+        if kind not in "sIL":
+            raise InvalidParameterValue(f'unrecognized format() type specifier "{kind}"')
+        columns, is_left = 0, bool(minus)
+        if width.startswith("*"):
+            columns = take(width_number)[0] or 0
+            if not isinstance(columns, int):
+                raise InvalidParameterValue("the width of format() must be an integer")
+            is_left, columns = is_left or columns < 0, abs(columns)
+        elif width:
+            columns = int(width)
+        value, type_ = take(number)
+        if kind == "I" and value is None:
+            raise NullValueNotAllowed("null values cannot be formatted as an SQL identifier")
+        if value is None:
+            text = "NULL" if kind == "L" else ""
+        else:
+            text = casts.output_text(value, type_)
+            text = quote_ident(text) if kind == "I" else quote_literal(text) if kind == "L" else text
+        length = limited(length + max(columns, len(text)))
+        return text.ljust(columns) if is_left else text.rjust(columns)
+    return _SPECIFIER.sub(fill, template)
+
+
+scalar("format", (TEXT, Like.ANY), TEXT, _format, None, "a template with values filled in", is_variadic=True,
+       is_strict=False, takes_types=True)
+
+
+def parse_ident(text: str, is_strict: bool = True) -> list[str]:
+    names: list[str] = []
+    position = 0
+    part = re.compile(r'\s*(?:"((?:[^"]|"")*)"|([A-Za-z_\x80-\U0010ffff][\w$\x80-\U0010ffff]*))\s*', re.ASCII)
+    while True:
+        match = part.match(text, position)
+        if match is None or match.group(1) == "":
+            raise InvalidParameterValue(f'string is not a valid identifier: "{text}"')
+        names.append(match.group(1).replace('""', '"') if match.group(1) is not None else match.group(2).lower())
+        position = match.end()
+        if text[position:position + 1] != ".":
+            break
+        position += 1
+    if is_strict and position < len(text):
+        raise InvalidParameterValue(f'string is not a valid identifier: "{text}"')
+    return names
+
+
+scalar("parse_ident", (TEXT, BOOL), array(TEXT), parse_ident, None, "the parts of a qualified name", optional=1)
+
+
+def _record_field(text: str, position: int) -> str | None:
+    fields = read_record(text)
+    return fields[position] if position < len(fields) else None
+
+
+scalar("record", (array(TEXT),), TEXT, write_record, None, "a row as text")
+scalar("record field", (Like.ANY, INT), TEXT, _record_field, None, "the text of a field of a row, counted from 0")

@@ -1,0 +1,140 @@
+"""Window functions. `python` of a window function computes a whole partition at once:
+
+    overload.python(rows, groups, frames) -> the value of each row
+
+`rows`: the arguments of each row of the partition, in the window's order. `groups`: the number of each row's group of
+peers, from 0. `frames`: the positions (from 0) of the rows in each row's frame, in order; only first_value, last_value
+and nth_value use them. aggregates.py has the aggregates that windows use.
+"""
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from phantomdb.core.errors.statements import InvalidArgumentForNthValue, InvalidArgumentForNtile
+from phantomdb.core.functions.forms import NULLS, TAIL
+from phantomdb.core.functions.registry import DuckForm, FunctionKind, Like, Overload, Pattern, register
+from phantomdb.core.values import BIGINT, DOUBLE, INT, Type
+
+Rows = Sequence[tuple[Any, ...]]
+Frames = Sequence[Sequence[int]]
+
+
+def _window(name: str, arguments: tuple[Pattern, ...], result: Any, python: Callable[..., list[Any]],
+            duckdb: DuckForm, summary: str, optional: int = 0) -> None:
+    register(Overload(name, FunctionKind.WINDOW, arguments, result, python, duckdb, optional=optional, is_strict=False,
+                      summary=summary))
+
+
+def _row_number(rows: Rows, _groups: Sequence[int], _frames: Frames) -> list[int]:
+    return list(range(1, len(rows) + 1))
+
+
+def _rank(_rows: Rows, groups: Sequence[int], _frames: Frames) -> list[int]:
+    first: dict[int, int] = {}
+    return [first.setdefault(group, position) for position, group in enumerate(groups, 1)]
+
+
+def _dense_rank(_rows: Rows, groups: Sequence[int], _frames: Frames) -> list[int]:
+    return [group + 1 for group in groups]
+
+
+def _percent_rank(rows: Rows, groups: Sequence[int], frames: Frames) -> list[float]:
+    return [(rank - 1) / (len(rows) - 1) if len(rows) > 1 else 0.0 for rank in _rank(rows, groups, frames)]
+
+
+def _cume_dist(rows: Rows, groups: Sequence[int], _frames: Frames) -> list[float]:
+    sizes, up_to, last = Counter(groups), 0, -1
+    fractions = []
+    for group in groups:
+        if group != last:
+            up_to, last = up_to + sizes[group], group
+        fractions.append(up_to / len(rows))
+    return fractions
+
+
+def _ntile(rows: Rows, _groups: Sequence[int], _frames: Frames) -> list[int | None]:
+    if not rows or rows[0][0] is None:
+        return [None] * len(rows)
+    count = rows[0][0]
+    if count <= 0:
+        raise InvalidArgumentForNtile
+    size, larger = divmod(len(rows), count)
+    tiles: list[int | None] = []
+    for number in range(min(count, len(rows))):
+        tiles += [number + 1] * (size + (number < larger))
+    return tiles
+
+
+def _shifted(sign: int) -> Callable[[Rows, Sequence[int], Frames], list[Any]]:
+    def compute(rows: Rows, _groups: Sequence[int], _frames: Frames) -> list[Any]:
+        values: list[Any] = []
+        for index, (_, *more) in enumerate(rows):
+            offset = more[0] if more else 1
+            other = None if offset is None else index + sign * offset
+            if other is None:
+                values.append(None)
+            elif 0 <= other < len(rows):
+                values.append(rows[other][0])
+            else:
+                values.append(more[1] if len(more) > 1 else None)
+        return values
+    return compute
+
+
+def _first_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[Any]:
+    return [rows[frame[0]][0] if frame else None for frame in frames]
+
+
+def _last_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[Any]:
+    return [rows[frame[-1]][0] if frame else None for frame in frames]
+
+
+def _nth_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[Any]:
+    values = []
+    for (_, n), frame in zip(rows, frames, strict=True):
+        if n is not None and n <= 0:
+            raise InvalidArgumentForNthValue
+        values.append(rows[frame[n - 1]][0] if n is not None and n <= len(frame) else None)
+    return values
+
+
+def _checked(form: str, code: str, message: str) -> DuckForm:
+    """A form that raises `code` unless the count, which is the last argument, is above 0."""
+    def checked(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+        count = arguments[-1]
+        if not count.isdigit() or int(count) == 0:
+            count = f"CASE WHEN {count} <= 0 THEN error('phantomdb[{code}] {message}') ELSE {count} END"
+        return form.format(*arguments[:-1], count=count, nulls=NULLS, tail=TAIL)
+    return checked
+
+
+def _shifted_form(name: str) -> DuckForm:
+    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+        return f"{name}({', '.join(arguments)}{NULLS}){TAIL}"
+    return form
+
+
+_window("row_number", (), BIGINT, _row_number, "row_number(){tail}", "the number of the row, from 1")
+_window("rank", (), BIGINT, _rank, "rank(){tail}", "the row number of the first peer")
+_window("dense_rank", (), BIGINT, _dense_rank, "dense_rank(){tail}", "the number of the group of peers")
+_window("percent_rank", (), DOUBLE, _percent_rank, "percent_rank(){tail}", "the rank as a fraction from 0 to 1")
+_window("cume_dist", (), DOUBLE, _cume_dist, "cume_dist(){tail}", "the fraction of rows up to the last peer")
+_window("ntile", (INT,), INT, _ntile,
+        _checked("CAST(ntile({count}){tail} AS INTEGER)", InvalidArgumentForNtile.code, InvalidArgumentForNtile.advice),
+        "the number of the bucket, of n equal ones")
+for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
+    _window(_name, (Like.ELEMENT,), Like.ELEMENT, _shifted(_sign), _shifted_form(_name),
+            f"the value of the row {_where}")
+    _window(_name, (Like.ELEMENT, INT), lambda types: types[0], _shifted(_sign), _shifted_form(_name),
+            f"the value n rows {_where}")
+    _window(_name, (Like.ELEMENT, INT, Like.ELEMENT), Like.ELEMENT, _shifted(_sign), _shifted_form(_name),
+            f"the value n rows {_where}, or the default")
+_window("first_value", (Like.ELEMENT,), Like.ELEMENT, _first_value, "first_value({0}{nulls}){tail}",
+        "the value of the frame's first row")
+_window("last_value", (Like.ELEMENT,), Like.ELEMENT, _last_value, "last_value({0}{nulls}){tail}",
+        "the value of the frame's last row")
+_window("nth_value", (Like.ELEMENT, INT), lambda types: types[0], _nth_value,
+        _checked("nth_value({0}, {count}{nulls}){tail}", InvalidArgumentForNthValue.code,
+                 InvalidArgumentForNthValue.advice), "the value of the frame's n-th row")

@@ -1,0 +1,516 @@
+"""The builder with which frontends make plans: typed expressions, the conversions they need, numbered columns.
+
+    builder = Builder(parameter_types=[BIGINT])
+    price = builder.column(DOUBLE, "price")
+    builder.call(">", [price, builder.literal(5)])         Call(">", (price, Cast(5 -> double precision))): boolean
+
+A frontend handles its syntax and its names. Function lookup, common types and conversions are decided here, in the same
+way for all frontends.
+"""
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from decimal import Decimal
+from typing import NamedTuple, NoReturn
+
+from phantomdb.core._ext.dataclass import replace
+from phantomdb.core.errors.statements import (
+    CannotCoerce,
+    DatatypeMismatch,
+    FeatureNotSupported,
+    UndefinedColumn,
+    UndefinedFunction,
+    UndefinedParameter,
+)
+from phantomdb.core.functions.registry import FunctionKind, Resolved, resolve
+from phantomdb.core.plans import plan
+from phantomdb.core.values import (
+    ANY,
+    BIGINT,
+    BOOL,
+    DOUBLE,
+    INT,
+    MAX_DECIMAL_PRECISION,
+    NULL,
+    NUMERIC,
+    OBJECT_NAMES,
+    OID,
+    TEXT,
+    TIMETZ,
+    Kind,
+    Type,
+    Value,
+    array,
+    coercion,
+    decimal,
+)
+from phantomdb.core.values.coercion import Context
+from phantomdb.core.values.numbers import numeric_in_range
+from phantomdb.core.values.parameters import foreign
+
+COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
+_ORDERING = {"<", "<=", ">", ">=", "greatest", "least"}
+MOST_DIMENSIONS = 6                      # of an array, as in PostgreSQL
+_NUMBERS = (BIGINT, DOUBLE, NUMERIC)     # the types that numeric fields are read as
+_FIELD_KINDS = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME,
+                          Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.UUID, Kind.JSON})
+
+
+# Forms of text with their own order: (type of the rank, function to the rank, function back from it).
+_OF_ADDRESS = TEXT, "address rank", "ranked address"
+_RANKS = {TIMETZ.form: (BIGINT, "clock rank", "ranked clock"), "inet": _OF_ADDRESS, "cidr": _OF_ADDRESS}
+
+
+def is_untyped(expression: plan.Expression) -> bool:
+    """Whether it is a bare NULL, a quoted literal or a text parameter, which take their type from the context."""
+    return expression.type.kind is Kind.NULL or (
+        isinstance(expression, (plan.Literal, plan.Parameter)) and expression.is_untyped)
+
+
+def _has_rank(type_: Type) -> bool:
+    """Whether the values, which are stored as texts, have an order of their own."""
+    return type_.enumeration is not None or type_.form in _RANKS
+
+
+def _dimensions(type_: Type) -> int:
+    return 0 if type_.element is None else 1 + _dimensions(type_.element)
+
+
+def _as_deep(target: Type, text: str) -> Type:
+    """`target` with as many dimensions as the literal `text` has: '{{1,2},{3,4}}'::int[] has two."""
+    depth, element = 0, target
+    while element.element is not None:
+        depth, element = depth + 1, element.element
+    written = len(text) - len(text.lstrip("{ \t\n"))
+    for _ in range(min(text[:written].count("{"), MOST_DIMENSIONS) - depth):
+        target = array(target)
+    return target
+
+
+def _is_list(expression: plan.Expression, target: Type) -> bool:
+    """Whether it is a list parameter where JSON is expected: a Python list can be an array or JSON."""
+    return isinstance(expression, plan.Parameter) and expression.type.kind is Kind.ARRAY and target.kind is Kind.JSON
+
+
+class RowParts(NamedTuple):
+    """The fields of a value of a composite type, and the condition that it is NULL as a whole."""
+
+    fields: Sequence[plan.Expression]
+    is_null: plan.Expression
+
+
+class Builder:
+    """Builds the plan of one statement, and numbers its columns."""
+
+    def __init__(self, parameter_types: Sequence[Type] = ()) -> None:
+        self.parameter_types = list(parameter_types)
+        self.same_parameters: Mapping[int, int] = {}         # parameters that stand for another one
+        self.mismatches: Mapping[tuple[str, ...], int] = {}  # how often a field had a value of another type, by path
+        self.asked_types: dict[int, Type] = {}               # to which each untyped parameter was first converted
+        self.is_kept = False                                 # the plan is cached for later statements
+        self._last_column = 0
+        self._rows: dict[plan.Expression, RowParts] = {}     # what row() has made them of
+
+    # ---------------------------------------------------------------- leaves
+
+    def column(self, type_: Type, name: str = "") -> plan.Column:
+        """A new column."""
+        self._last_column += 1
+        return plan.Column(type_, self._last_column, name)
+
+    def literal(self, value: Value, type_: Type | None = None) -> plan.Literal:
+        """A constant. Without `type_` its Python class decides the type, and a str is untyped."""
+        if type_ is not None:
+            return plan.Literal(type_, value)
+        match value:
+            case None:
+                return plan.Literal(NULL, None, is_untyped=True)
+            case bool():
+                return plan.Literal(BOOL, value)
+            case int():
+                return plan.Literal(integer_type(value), value if -1 << 63 <= value < 1 << 63 else Decimal(value))
+            case float():
+                return plan.Literal(DOUBLE, value)
+            case Decimal():
+                return plan.Literal(decimal_type(value), value)
+            case str():
+                return plan.Literal(TEXT, value, is_untyped=True)
+        raise FeatureNotSupported(f"a constant of type {type(value).__name__}")
+
+    def parameter(self, index: int, position: int | None = None) -> plan.Parameter:
+        """Parameter `index`, from 0."""
+        index = self.same_parameters.get(index, index)
+        if index >= len(self.parameter_types):
+            raise UndefinedParameter(f"there is no parameter ${index + 1}: {len(self.parameter_types)} were given",
+                                     position=position)
+        type_ = self.parameter_types[index]
+        return plan.Parameter(type_, index, is_untyped=type_.kind in (Kind.TEXT, Kind.NULL) and not (
+            type_.form or type_.enumeration))
+
+    # ---------------------------------------------------------------- conversions
+
+    def cast(self, expression: plan.Expression, target: Type, *, is_explicit: bool = True,
+             position: int | None = None) -> plan.Expression:
+        """`expression` as `target`. CannotCoerce: there is no such conversion."""
+        source = expression.type
+        if (source.form or target.form) and (converted := _by_oid(expression, target)) is not None:
+            return converted if converted.type == target else self.cast(converted, target, is_explicit=is_explicit)
+        if isinstance(expression, plan.Literal) and is_untyped(expression):
+            return self._typed(expression, target, is_explicit, position)
+        if isinstance(expression, plan.Parameter) and is_untyped(expression):
+            if target.kind is not Kind.NULL:
+                self.asked_types.setdefault(expression.index, target)
+            typed = plan.Parameter(source, expression.index)
+            return typed if source == target else plan.Cast(target, typed, is_explicit)
+        if _is_list(expression, target):
+            return plan.Cast(target, expression, is_explicit)
+        if is_explicit and target.element is not None:       # ARRAY[ARRAY[1]]::int[] keeps its dimensions
+            target = _as_deep(target, "{" * _dimensions(source))
+        if source == target or (coercion.same_shape(source, target) and coercion.without_parameters(target) == target):
+            return expression
+        context = Context.EXPLICIT if is_explicit else Context.ASSIGNMENT
+        if not coercion.can_cast(source, target, context):
+            raise CannotCoerce(f"cannot cast type {source} to {target}", position=position)
+        if source.kind is Kind.DECIMAL and target.kind is Kind.TEXT:
+            return _numeric_as_text(expression, target, is_explicit)
+        return plan.Cast(target, expression, is_explicit)
+
+    def _typed(self, literal: plan.Literal, target: Type, is_explicit: bool, position: int | None) -> plan.Expression:
+        """A quoted literal as `target`. It is parsed now, so that an error has a position in the statement."""
+        if literal.value is None:
+            return plan.Literal(target, None)
+        from phantomdb.core.errors.statements import QueryError
+        from phantomdb.core.values import casts
+        from phantomdb.core.values.moments import is_relative
+        if is_explicit and target.kind is Kind.ARRAY and isinstance(literal.value, str):
+            target = _as_deep(target, literal.value)
+        try:
+            value = casts.cast(literal.value, TEXT, target, is_explicit)
+            if self.is_kept and is_relative(str(literal.value), target):
+                return plan.Cast(target, plan.Literal(TEXT, literal.value), is_explicit)
+            return plan.Literal(target, value)
+        except QueryError as error:
+            error.position = error.position or position
+            raise
+
+    def settle(self, expression: plan.Expression) -> plan.Expression:
+        """Types an expression whose context asks for no type: a quoted literal becomes text."""
+        if isinstance(expression, plan.Parameter) and expression.index not in self.asked_types:
+            settled = self.cast(expression, TEXT) if is_untyped(expression) else expression
+            self.asked_types.pop(expression.index, None)     # INSERT ... SELECT $1 asks for its type later
+            return settled
+        return self.cast(expression, TEXT) if is_untyped(expression) else expression
+
+    def assign(self, expression: plan.Expression, target: Type, name: str, position: int | None = None
+               ) -> plan.Expression:
+        """`expression` as the new value of column `name`."""
+        if not (is_untyped(expression) or _is_list(expression, target)
+                or coercion.can_cast(expression.type, target, Context.ASSIGNMENT)):
+            raise DatatypeMismatch(f'column "{name}" is of type {target} but expression is of type {expression.type}',
+                                   position=position, column=name)
+        return self.cast(expression, target, is_explicit=False, position=position)
+
+    def condition(self, expression: plan.Expression, where: str, position: int | None = None) -> plan.Expression:
+        """`expression` as a condition of WHERE, ON, HAVING, ..."""
+        if is_untyped(expression):
+            return self.cast(expression, BOOL, position=position)
+        if expression.type.kind is not Kind.BOOL:
+            raise DatatypeMismatch(f"argument of {where} must be type boolean, not type {expression.type}",
+                                   position=position)
+        return expression
+
+    def unify(self, expressions: Sequence[plan.Expression], what: str, position: int | None = None
+              ) -> list[plan.Expression]:
+        """The expressions, converted to their common type."""
+        typed = [expression.type for expression in expressions if not is_untyped(expression)]
+        meet = coercion.compared_type if what.upper() == "IN" else coercion.common_type
+        target = meet(typed) if typed else TEXT
+        if target is None:
+            self._do_not_match(what, typed, position)
+        if any(is_untyped(expression) and expression.type.kind is not Kind.NULL for expression in expressions):
+            target = coercion.without_parameters(target)     # 'abcd' is not a varchar(3), but may be beside one
+        return [self.cast(expression, target, is_explicit=False, position=position)
+                if is_untyped(expression) or expression.type != target else expression for expression in expressions]
+
+    @staticmethod
+    def _do_not_match(what: str, types: Sequence[Type], position: int | None) -> NoReturn:
+        first = types[0]
+        other = next(type_ for type_ in types if coercion.common_type([first, type_]) is None)
+        raise DatatypeMismatch(f"{what} types {first} and {other} cannot be matched", position=position)
+
+    # ---------------------------------------------------------------- calls
+
+    def call(self, name: str, arguments: Sequence[plan.Expression], position: int | None = None) -> plan.Call:
+        """A scalar function or operator."""
+        arguments, resolved = self._resolved(name, arguments, position)
+        if name in _ORDERING and _has_rank(arguments[0].type):
+            if resolved.result.kind is not Kind.BOOL:        # greatest() and least()
+                ranks = tuple(map(self.rank, arguments))
+                return self.labelled(plan.Call(ranks[0].type, name, ranks), resolved.result)
+            arguments = list(map(self.rank, arguments))
+        return plan.Call(resolved.result, name, tuple(arguments))
+
+    @staticmethod
+    def rank(expression: plan.Expression) -> plan.Expression:
+        """The sort key of a value: the position of an enumeration's label, or the moment of a time with a zone."""
+        if not _has_rank(expression.type):
+            return expression
+        if expression.type.form:
+            type_, name, _ = _RANKS[expression.type.form]
+            return plan.Call(type_, name, (expression,))
+        return plan.Call(INT, "enum rank", (expression,))
+
+    @staticmethod
+    def labelled(rank: plan.Expression, type_: Type) -> plan.Call:
+        """The inverse of rank(): the value of `type_` that has this rank."""
+        if type_.form:
+            return plan.Call(type_, _RANKS[type_.form][2], (rank,))
+        labels = plan.Call(array(type_), "enum_range", (plan.Literal(type_, None),))
+        return plan.Call(type_, "subscript", (labels, rank))
+
+    def ordered(self, keys: Sequence[plan.SortKey]) -> tuple[plan.SortKey, ...]:
+        """The keys of ORDER BY as the executors sort them: by rank, where a type has one."""
+        ordered: list[plan.SortKey] = []
+        for key in keys:
+            value, is_descending = key.expression, key.is_descending
+            if value.type.composite is None:
+                ordered.append(plan.SortKey(self.rank(value), is_descending, key.nulls_first))
+                continue
+            fields, is_null = self.parts(value)
+            ordered += self.ordered([plan.SortKey(is_null, key.nulls_first, key.nulls_first), *[
+                plan.SortKey(self.settle(field), is_descending, is_descending) for field in fields]])
+        return tuple(ordered)
+
+    def row(self, type_: Type, fields: Sequence[plan.Expression], is_null: plan.Expression = plan.FALSE
+            ) -> plan.Expression:
+        """The value of a composite type that has these fields."""
+        texts = []
+        for field in map(self.settle, fields):
+            text = self.cast(field, TEXT)
+            texts.append(self.call("left", [text, self.literal(1)]) if field.type == BOOL else text)
+        value: plan.Expression = plan.Call(type_, "record", (plan.Call(array(TEXT), "array", tuple(texts)),))
+        if is_null != plan.FALSE:
+            value = plan.Case(type_, ((is_null, plan.Literal(type_, None)),), value)
+        self._rows[value] = RowParts(fields, is_null)
+        return value
+
+    def field(self, value: plan.Expression, name: str) -> plan.Expression:
+        """A field of a value of a composite type. UndefinedColumn."""
+        row = value.type.composite
+        assert row is not None
+        if name not in row.names:
+            raise UndefinedColumn(f'column "{name}" not found in data type {row.name}', column=name)
+        return self.settle(self.parts(value).fields[row.names.index(name)])
+
+    def parts(self, value: plan.Expression) -> RowParts:
+        """The inverse of row(). Only a value that comes from elsewhere is taken apart when the plan runs."""
+        known = self._rows.get(value)
+        if known is not None:
+            return known
+        assert value.type.composite is not None
+        return RowParts([self.cast(plan.Call(TEXT, "record field", (value, plan.Literal(INT, position))), type_)
+                         for position, type_ in enumerate(value.type.composite.types)],
+                        plan.Call(BOOL, "is null", (value,)))
+
+    def _resolved(self, name: str, arguments: Sequence[plan.Expression], position: int | None
+                  ) -> tuple[list[plan.Expression], Resolved]:
+        try:
+            resolved = resolve(name, [argument.type for argument in arguments],
+                               untyped=[is_untyped(argument) for argument in arguments], position=position)
+        except UndefinedFunction:
+            arguments = self._with_typed_fields(name, [self.cast(argument, TEXT) if argument.type.form in OBJECT_NAMES
+                                                       else argument for argument in arguments])
+            resolved = resolve(name, [argument.type for argument in arguments],
+                               untyped=[is_untyped(argument) for argument in arguments], position=position)
+        return [self.cast(argument, type_, is_explicit=False, position=position)
+                if is_untyped(argument) or argument.type != type_ else argument
+                for argument, type_ in zip(arguments, resolved.arguments, strict=True)], resolved
+
+    def _with_typed_fields(self, name: str, arguments: Sequence[plan.Expression]) -> list[plan.Expression]:
+        """Gives fields of unknown type (no sampled document has them) the types that the function `name` expects."""
+        free = [is_untyped(argument) or (isinstance(argument, plan.Field) and argument.type.kind is Kind.ANY)
+                for argument in arguments]
+        types = resolve(name, [argument.type for argument in arguments], untyped=free).arguments
+        return [plan.Field(self.field_type(argument.path, type_), argument.document, argument.path)
+                if isinstance(argument, plan.Field) and argument.type.kind is Kind.ANY else argument
+                for argument, type_ in zip(arguments, types, strict=True)]
+
+    def field_type(self, path: tuple[str, ...], known: Type) -> Type:
+        """The type in which to read a field whose values seemed to have the type `known`. Each mismatch widens it:
+        first to another kind of number, then to `any`."""
+        number = {Kind.INT: BIGINT, Kind.FLOAT: DOUBLE, Kind.DECIMAL: NUMERIC}.get(known.kind, known)
+        count = self.mismatches.get(path, 0)
+        if count == 0 and known.kind in _FIELD_KINDS:
+            return number
+        wider = [*_NUMBERS[_NUMBERS.index(number) + 1:], ANY] if number in _NUMBERS else [ANY]
+        return wider[min(count, len(wider)) - 1]
+
+    def kind_of(self, name: str, count: int) -> FunctionKind | None:
+        """The kind of the function `name`; None if there is no such function."""
+        from phantomdb.core.functions.registry import overloads
+        candidates = overloads(name)
+        fitting = [overload for overload in candidates if overload.accepts_count(count)] or candidates
+        return fitting[0].kind if fitting else None
+
+    def aggregate(self, name: str, arguments: Sequence[plan.Expression], *, is_distinct: bool = False,
+                  order_by: Sequence[plan.SortKey] = (), condition: plan.Expression | None = None,
+                  position: int | None = None) -> plan.AggregateCall:
+        """A call of an aggregate function, or of a window function that will be part of a WindowCall."""
+        arguments, resolved = self._resolved(name, arguments, position)
+        return plan.AggregateCall(resolved.result, name, tuple(arguments), is_distinct, tuple(order_by), condition)
+
+    def compare(self, operator: str, left: plan.Expression, right: plan.Expression, position: int | None = None
+                ) -> plan.Call:
+        return self.call(operator, [left, right], position)
+
+    def case(self, branches: Sequence[tuple[plan.Expression, plan.Expression]], default: plan.Expression | None,
+             position: int | None = None) -> plan.Case:
+        # The default comes first, as in PostgreSQL: among types that convert to each other, its type wins.
+        last, *values = self.unify([default if default is not None else self.literal(None),
+                                    *[value for _, value in branches]], "CASE", position)
+        return plan.Case(type_of_all([*values, last]), tuple((condition, value) for (condition, _), value
+                                          in zip(branches, values, strict=True)), last)
+
+    def array(self, items: Sequence[plan.Expression], position: int | None = None) -> plan.Call:
+        """ARRAY[...]."""
+        unified = self.unify(items, "ARRAY", position) if items else []
+        element = unified[0].type if unified else TEXT
+        if any(item.type != items[0].type for item in items):
+            element = coercion.without_parameters(element)
+        return plan.Call(array(coercion.without_length(element)), "array", tuple(unified))
+
+    @staticmethod
+    def both(*conditions: plan.Expression | None) -> plan.Expression | None:
+        """The AND of the conditions that are not None."""
+        present = [condition for condition in conditions if condition is not None]
+        if len(present) < 2:
+            return present[0] if present else None
+        return plan.Call(BOOL, "and", tuple(present))
+
+    @staticmethod
+    def negate(condition: plan.Expression) -> plan.Call:
+        return plan.Call(BOOL, "not", (condition,))
+
+
+def _by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None:
+    """A conversion to regclass and its like, or from them to a number, as calls: the name is looked up when the plan
+    runs, and only if it is needed. None: it is another conversion."""
+    source = expression.type
+    if source.form in OBJECT_NAMES and target.kind is Kind.INT:
+        if isinstance(expression, plan.Call) and expression.name == source.form:
+            return expression.arguments[0]
+        return plan.Call(OID, source.form, (plan.Cast(TEXT, expression),))
+    if target.form not in OBJECT_NAMES or source.form or source.kind not in (Kind.INT, Kind.TEXT):
+        return None
+    if is_untyped(expression):
+        expression = replace(expression, is_untyped=False)   # type: ignore[call-arg]
+    if source.kind is Kind.TEXT:
+        expression = plan.Call(OID, target.form, (expression,))
+    return plan.Call(target, target.form, (expression if expression.type == OID else plan.Cast(OID, expression),))
+
+
+def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: bool) -> plan.Expression:
+    """A numeric as text, with each value's own scale where that is known: coalesce(price, 0) is 1.50, or 0."""
+    def own(part: plan.Expression) -> plan.Expression:
+        is_widened = isinstance(part, plan.Cast) and not part.is_explicit and (
+            part.argument.type.kind in (Kind.INT, Kind.DECIMAL))
+        inner = part.argument if is_widened else part        # type: ignore[attr-defined]
+        return _numeric_as_text(inner, target, is_explicit)
+
+    match expression:
+        case plan.Call(name="coalesce"):
+            return plan.Call(target, "coalesce", tuple(map(own, expression.arguments)))
+        case plan.Case():
+            branches = tuple([(condition, own(value)) for condition, value in expression.branches])
+            return plan.Case(target, branches, own(expression.default))
+        case plan.Call(name="round" | "trunc", arguments=(number, plan.Literal(value=int() as digits))) if (
+                number.type.precision is not None):
+            whole = number.type.precision - (number.type.scale or 0) + 1
+            if whole + max(digits, 0) <= MAX_DECIMAL_PRECISION:
+                expression = plan.Cast(decimal(whole + max(digits, 0), max(digits, 0)), expression)
+    return plan.Cast(target, expression, is_explicit)
+
+
+def type_of_all(unified: Sequence[plan.Expression]) -> Type:
+    """The common type of the results of unify(): varchar(3) and varchar(8) keep their lengths there, and give a varchar
+    without length here."""
+    first = unified[0].type
+    return first if all(each.type == first for each in unified) else coercion.without_parameters(first)
+
+
+def integer_type(value: int) -> Type:
+    """The type of an integer literal: the first of integer, bigint and numeric that holds it."""
+    if -1 << 31 <= value < 1 << 31:
+        return INT
+    return BIGINT if -1 << 63 <= value < 1 << 63 else NUMERIC
+
+
+def decimal_type(value: Decimal) -> Type:
+    """The type of a decimal literal. It has exactly the literal's digits, so that computed results have a known
+    scale."""
+    _, digits, exponent = value.as_tuple()
+    if not isinstance(exponent, int):
+        return NUMERIC
+    scale = max(0, -exponent)
+    precision = max(len(digits) + max(0, exponent), scale, 1)
+    return decimal(precision, scale) if precision <= MAX_DECIMAL_PRECISION else NUMERIC
+
+
+def type_of_value(value: object) -> Type:
+    """The type of a parameter by its Python class."""
+    import datetime
+
+    from phantomdb.core import values as v
+    match value:
+        case None:
+            return NULL
+        case bool():
+            return BOOL
+        case int():
+            return INT if -1 << 31 <= value < 1 << 31 else BIGINT if -1 << 63 <= value < 1 << 63 else NUMERIC
+        case float():
+            return DOUBLE
+        case str():
+            return TEXT
+        case bytes() | bytearray() | memoryview():
+            return v.BYTES
+        case Decimal():
+            if value.is_nan() and str(value) != "NaN":
+                raise FeatureNotSupported(f"{value} as a numeric; there is one NaN, without a sign or a payload")
+            numeric_in_range(value)
+            return NUMERIC
+        case datetime.datetime():
+            return v.TIMESTAMPTZ if value.tzinfo else v.TIMESTAMP
+        case datetime.date():
+            return v.DATE
+        case datetime.time():
+            return v.TIME
+        case datetime.timedelta() | v.Interval():
+            return v.INTERVAL
+        case dict() | v.JsonNull():
+            return _json_type(value)
+        case list() | tuple():
+            classes = set(map(type, value))
+            if classes == {int}:
+                types = [type_of_value(min(value)), type_of_value(max(value))]
+            else:                                            # one text tells the type of all
+                types = [type_of_value(item) for item in (value[:1] if classes == {str} else value)]
+            if all(type_ == NULL for type_ in types):
+                return array(NULL)                           # fits where an array or jsonb fits
+            element = coercion.common_type(types)
+            return _json_type(value) if element is None else array(element)
+        case _ if v.is_uuid(value):
+            return v.UUID_TYPE
+    raise FeatureNotSupported(foreign(value))
+
+
+def _json_type(value: object) -> Type:
+    """The type JSON, after checking that `value` can be encoded. FeatureNotSupported, LimitExceeded."""
+    from phantomdb.core import values as v
+    from phantomdb.core._ext.values import document
+    if value is not v.JSON_NULL:
+        try:
+            document.encode(value)
+        except TypeError as error:
+            raise FeatureNotSupported(str(error)) from None
+    return v.JSON

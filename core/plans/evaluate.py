@@ -1,0 +1,400 @@
+"""Compiles expressions of a plan to functions of a row, for the row executor, constraints and indexes.
+
+    c2 > 5 AND lower(c3) = 'a'   ->   row -> True, False or None
+
+An expression becomes a tree of objects (_ext/rows/row_expressions) once; only these run for each row. Compiling does
+all work that does not depend on the row: it chooses functions, looks up positions and computes constant
+sub-expressions. Expressions over parameters alone are computed once per run. A constant that raises (1/0) raises only
+when it is reached, so a CASE protects its branches.
+
+NULL is None. Strict functions return it if an argument is NULL; "and", "or", "in" and comparisons with subqueries use
+three-valued logic. CASE, COALESCE, "and" and "or" evaluate their arguments from left to right, and only as needed.
+"""
+from __future__ import annotations
+
+import operator
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any
+
+from phantomdb.core._ext.rows.row_expressions import (
+    Arithmetic,
+    BetweenTest,
+    CaseValue,
+    Coalesce,
+    ColumnValue,
+    Comparison,
+    Connective,
+    Constant,
+    DistinctTest,
+    EvaluationContext,
+    FloatComparison,
+    FunctionValue,
+    Membership,
+    Negation,
+    NullTest,
+    ParameterResult,
+    ParameterValue,
+    RowExpression,
+    RowFunction,
+    SetMembership,
+)
+from phantomdb.core.context import running
+from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.registry import Volatility
+from phantomdb.core.plans.plan import (
+    Call,
+    Case,
+    Cast,
+    Column,
+    Expression,
+    Field,
+    Literal,
+    Parameter,
+    Subquery,
+    SubqueryKind,
+)
+from phantomdb.core.query.planning.rewrite import chain
+from phantomdb.core.values import OBJECT_NAMES, TIMESTAMP, Kind, Type, Value, coercion
+from phantomdb.core.values.ordering import is_plain, sort_key
+
+MAX_NESTING = 200                    # levels of an expression; a level takes three Python frames while it is compiled
+MAX_CHAIN = 10_000                   # operators in a chain; each uses some of the C stack while it runs
+
+Row = Sequence[Value]
+Evaluator = Callable[[Row], Any]
+
+
+def compile_expression(expression: Expression, columns: Mapping[int, int], context: EvaluationContext, *,
+                       has_runs: bool = False) -> RowExpression:
+    """A function that computes `expression` for a row. `columns`: the position of each column in the row, by id.
+    `has_runs`: `context.kept` is cleared after each statement, so now() and what follows from it can be kept there.
+
+    Errors: StatementTooComplex beyond MAX_NESTING levels; FeatureNotSupported for a subquery without a hook. The
+    function raises what the expression's functions raise, and CardinalityViolation for a scalar subquery of many rows.
+    """
+    try:
+        return _Compiler(columns, context, has_runs).compile(expression, 0)
+    except RecursionError:           # the caller was deeply nested already
+        raise StatementTooComplex from None
+
+
+def _folded(expression: RowExpression) -> RowExpression:
+    """The constant value of `expression`, which depends on nothing; if it raises, `expression` itself."""
+    try:
+        return Constant(expression(()))
+    except (QueryError, MemoryError):
+        return expression
+
+
+def _is_constant(expression: RowExpression) -> bool:
+    return isinstance(expression, Constant)
+
+
+def _is_fixed(expression: RowExpression) -> bool:
+    return isinstance(expression, Constant | ParameterValue | ParameterResult)
+
+
+_COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
+    "=": operator.eq, "<>": operator.ne, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+
+
+def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
+    """The function behind a comparison operator for values that are not NULL."""
+    compare = _COMPARISONS[name]
+    if not coercion.same_shape(coercion.without_parameters(left), coercion.without_parameters(right)):
+        return registry.resolve(name, (left, right)).overload.python
+    if is_plain(left):
+        return compare
+    key = sort_key(left)
+    return lambda first, second: compare(key(first), key(second))
+
+
+class _Compiler:
+    def __init__(self, columns: Mapping[int, int], context: EvaluationContext, has_runs: bool) -> None:
+        self.columns, self.context, self.has_runs = columns, context, has_runs
+
+    def compile(self, expression: Expression, depth: int) -> RowExpression:
+        if depth > MAX_NESTING:
+            raise StatementTooComplex(f"an expression is nested more than {MAX_NESTING} levels deep")
+        match expression:
+            case Column():
+                return ColumnValue(self.columns[expression.id])
+            case Literal():
+                return Constant(expression.value)
+            case Parameter():
+                return ParameterValue(self.context, expression.index)
+            case Call():
+                special = _SPECIAL.get(expression.name)
+                return special(self, expression, depth + 1) if special else self.calls(expression, depth + 1)
+            case Cast():
+                return self.cast(expression, depth + 1)
+            case Case():
+                return self.case(expression, depth + 1)
+            case Field():
+                from phantomdb.core.values.field_values import field_reader
+                read = field_reader(expression.path, expression.type, expression.reading)
+                return FunctionValue(read, [self.compile(expression.document, depth + 1)], True)
+            case Subquery():
+                return self.subquery(expression, depth + 1)
+        raise FeatureNotSupported(f"{type(expression).__name__} cannot be evaluated for a row")
+
+    def all(self, expressions: Iterable[Expression], depth: int) -> list[RowExpression]:
+        return [self.compile(expression, depth) for expression in expressions]
+
+    # ---- functions
+
+    def calls(self, call: Call, depth: int) -> RowExpression:
+        """Compiles a chain like a + b + c + ..., where each call is the first argument of the next, as one level."""
+        chain = [call]
+        while (arguments := chain[-1].arguments) and isinstance(first := arguments[0], Call) and (
+                first.name not in _SPECIAL):
+            chain.append(first)
+        if len(chain) > MAX_CHAIN:
+            raise StatementTooComplex(f"an expression has more than {MAX_CHAIN} operators in a row")
+        last = chain.pop()
+        compiled = self.call(last, self.all(last.arguments, depth))
+        while chain:
+            last = chain.pop()
+            compiled = self.call(last, [compiled, *self.all(last.arguments[1:], depth)])
+        return compiled
+
+    def call(self, call: Call, arguments: list[RowExpression]) -> RowExpression:
+        resolved = registry.resolve(call.name, [argument.type for argument in call.arguments])
+        overload, result = resolved.overload, resolved.result
+        compiled: RowExpression = FunctionValue(overload.python, arguments, overload.is_strict)
+        is_plain_number = result.kind is Kind.INT or (result.kind is Kind.FLOAT and result.bits == 64)
+        if call.name in ("+", "-", "*", "/", "%") and is_plain_number and (
+                {part.type.kind for part in call.arguments} == {result.kind}):
+            left, right = arguments
+            compiled = Arithmetic(call.name, overload.python, left, right, result.bits)
+        elif call.name in ("now", "transaction_timestamp", "current_timestamp") and not arguments:
+            from phantomdb.core._ext.rows.row_times import TransactionTime
+            compiled = TransactionTime(running, overload.python)
+        if overload.volatility is Volatility.IMMUTABLE:
+            return self.computed_once(compiled, arguments)
+        return self.once_per_run(compiled, arguments) if call.name in _OF_THE_TIME else compiled
+
+    def computed_once(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
+        """`expression`, which is immutable, computed now if its arguments are constant, or once per run if they depend
+        on parameters alone."""
+        if all(map(_is_constant, arguments)):
+            return _folded(expression)
+        return ParameterResult(self.context, expression) if all(map(_is_fixed, arguments)) else expression
+
+    def once_per_run(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
+        """The same for one that also depends on the transaction's time or the session's zone."""
+        is_fixed = self.has_runs and all(map(_is_fixed, arguments))
+        return ParameterResult(self.context, expression) if is_fixed else expression
+
+    def compare(self, call: Call, depth: int) -> RowExpression:
+        left, right = call.arguments
+        arguments = self.all(call.arguments, depth)
+        if any(isinstance(argument, Constant) and argument.constant is None for argument in arguments):
+            return Constant(None)
+        compiled: RowExpression
+        is_same = coercion.same_shape(coercion.without_parameters(left.type), coercion.without_parameters(right.type))
+        if is_same and is_plain(left.type):
+            compiled = Comparison(call.name, *arguments)
+        elif is_same and left.type.kind is Kind.FLOAT:
+            compiled = FloatComparison(call.name, *arguments)
+        else:
+            compiled = FunctionValue(comparison(call.name, left.type, right.type), arguments, True)
+        return _folded(compiled) if all(map(_is_constant, arguments)) else compiled
+
+    def cast(self, cast: Cast, depth: int) -> RowExpression:
+        from phantomdb.core.values.casts import caster, keeps_values  # it loads the code of every type
+        argument = self.compile(cast.argument, depth)
+        function = caster(cast.argument.type, cast.type, cast.is_explicit)
+        if keeps_values(function):
+            return argument
+        compiled: RowExpression = FunctionValue(function, [argument], True)
+        if cast.argument.type.kind is Kind.TIMESTAMPTZ and cast.type == TIMESTAMP:
+            from phantomdb.core._ext.rows.row_times import LocalTime
+            compiled = LocalTime(running, function, argument)
+        if is_immutable_cast(cast.argument.type, cast.type):
+            return self.computed_once(compiled, [argument])
+        return self.once_per_run(compiled, [argument]) if cast.type.kind in _MOMENTS else compiled
+
+    # ---- expressions that evaluate only the arguments they need
+
+    def case(self, case: Case, depth: int) -> RowExpression:
+        return CaseValue([(self.compile(condition, depth), self.compile(value, depth))
+                          for condition, value in case.branches], self.compile(case.default, depth))
+
+    def coalesce(self, call: Call, depth: int) -> RowExpression:
+        return Coalesce(self.all(call.arguments, depth))
+
+    def choice(self, call: Call, depth: int) -> RowExpression:
+        place, *values = self.all(call.arguments, depth)
+        return RowFunction(lambda row: values[place(row)](row))
+
+    def connective(self, call: Call, depth: int) -> RowExpression:
+        """Compiles a chain of "and" or "or" as one level."""
+        decisive = call.name == "or"
+        arguments = self.all(chain(call), depth)
+        first = arguments[0]
+        return first if isinstance(first, Constant) and first.constant is decisive else Connective(arguments, decisive)
+
+    def negation(self, call: Call, depth: int) -> RowExpression:
+        return Negation(self.compile(call.arguments[0], depth))
+
+    def null_test(self, call: Call, depth: int) -> RowExpression:
+        return NullTest(self.compile(call.arguments[0], depth), call.name == "is null")
+
+    def distinct(self, call: Call, depth: int) -> RowExpression:
+        equal = comparison("=", *(argument.type for argument in call.arguments))
+        left, right = self.all(call.arguments, depth)
+        return DistinctTest(equal, left, right, call.name == "is distinct from")
+
+    def membership(self, call: Call, depth: int) -> RowExpression:
+        first, *others = call.arguments
+        argument, *items = self.all(call.arguments, depth)
+        constants = [item.constant for item in items if isinstance(item, Constant)]
+        kinds = {other.type.kind for other, item in zip(others, items, strict=True)
+                 if not isinstance(item, Constant) or item.constant is not None}
+        if len(constants) == len(items) and kinds <= {first.type.kind} and is_plain(first.type):
+            return SetMembership(argument, constants) if items else Constant(False)
+        return Membership(argument, [(comparison("=", first.type, other.type), item)
+                                     for other, item in zip(others, items, strict=True)])
+
+    def array_membership(self, call: Call, depth: int) -> RowExpression:
+        """= ANY and <> ALL with an array that is the same for all rows, whose elements are put into a set once."""
+        value, items = call.arguments
+        element, inner = items.type.element, items
+        while isinstance(inner, Cast):
+            inner = inner.argument
+        if not isinstance(inner, Parameter | Literal) or element is None or value.type.kind is not element.kind or (
+                element.kind is Kind.ARRAY):
+            return self.call(call, self.all(call.arguments, depth))
+        argument, array = self.compile(value, depth), self.compile(items, depth)
+        from phantomdb.core.values.order_bytes import order_bytes
+        key, context, cache_key = order_bytes(element) or sort_key(element), self.context, object()
+        if not is_plain(element):
+            argument = FunctionValue(key, [argument], True)
+
+        def members(elements: list[Any] | None) -> RowExpression:
+            if not elements:
+                return Constant(None if elements is None else False)
+            return SetMembership(argument, [None if item is None else key(item) for item in elements])
+
+        def test(row: Row) -> Any:
+            membership = context.kept.get(cache_key)
+            if membership is None:
+                membership = context.kept[cache_key] = members(array(row))
+            return membership(row)
+        compiled = members(array.constant) if isinstance(array, Constant) else RowFunction(test)
+        return compiled if call.name == "= any" else Negation(compiled)
+
+    def between(self, call: Call, depth: int) -> RowExpression:
+        argument, low, high = self.all(call.arguments, depth)
+        types = [expression.type for expression in call.arguments]
+        return BetweenTest(argument, low, high, comparison(">=", types[0], types[1]),
+                           comparison("<=", types[0], types[2]))
+
+    # ---- subqueries
+
+    def subquery(self, subquery: Subquery, depth: int) -> RowExpression:
+        if self.context.subquery is None:
+            raise FeatureNotSupported("a subquery is not allowed here")
+        rows = self.context.subquery(subquery, self.columns)
+        match subquery.kind:
+            case SubqueryKind.SCALAR:
+                return RowFunction(lambda outer: _only_value(rows(outer)))
+            case SubqueryKind.EXISTS:
+                return RowFunction(lambda outer: next(iter(rows(outer)), None) is not None)
+            case SubqueryKind.ARRAY:
+                return RowFunction(lambda outer: [row[0] for row in rows(outer)])
+            case SubqueryKind.ROWS:
+                return RowFunction(lambda outer: list(rows(outer)))
+        left = self.all(subquery.left, depth)
+        compare = _row_comparison(subquery)
+        decisive = subquery.kind is SubqueryKind.ANY
+
+        def quantified(outer: Row) -> bool | None:
+            left_values = [evaluate(outer) for evaluate in left]
+            result: bool | None = not decisive
+            for row in rows(outer):
+                value = compare(left_values, row)
+                if value is decisive:
+                    return decisive
+                if value is None:
+                    result = None
+            return result
+        return RowFunction(quantified)
+
+
+_SPECIAL: dict[str, Callable[[_Compiler, Call, int], RowExpression]] = {
+    **dict.fromkeys(_COMPARISONS, _Compiler.compare),
+    "and": _Compiler.connective, "or": _Compiler.connective, "not": _Compiler.negation,
+    "is null": _Compiler.null_test, "is not null": _Compiler.null_test,
+    "is distinct from": _Compiler.distinct, "is not distinct from": _Compiler.distinct,
+    **dict.fromkeys(("= any", "<> all"), _Compiler.array_membership),
+    "in": _Compiler.membership, "between": _Compiler.between, "coalesce": _Compiler.coalesce,
+    "choice": _Compiler.choice,
+}
+
+
+_MOMENTS = frozenset({Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
+_OF_THE_TIME = frozenset({"now", "transaction_timestamp", "current_timestamp", "current_date", "localtimestamp", "+",
+                          "-", "date_trunc"})
+
+
+def is_immutable_cast(source: Type, target: Type) -> bool:
+    """Whether a cast always gives the same result. It does not if it depends on the time zone, or reads a text that may
+    be "now"."""
+    if (_element(target).form in ("timetz", *OBJECT_NAMES) or source.form in OBJECT_NAMES) and source != target:
+        return False
+    kinds = [_element(source).kind, _element(target).kind]
+    if kinds[0] is Kind.TEXT and kinds[1] in _MOMENTS:
+        return False
+    return kinds[0] is kinds[1] or Kind.TIMESTAMPTZ not in kinds
+
+
+def _element(type_: Type) -> Type:
+    return type_ if type_.element is None else _element(type_.element)
+
+
+def _only_value(rows: Iterable[Row]) -> Value:
+    value: Value = None
+    for number, row in enumerate(rows):
+        if number:
+            raise CardinalityViolation("more than one row returned by a subquery used as an expression")
+        value = row[0]
+    return value
+
+
+def _row_comparison(subquery: Subquery) -> Callable[[Row, Row], bool | None]:
+    """(left, right) -> the result of the subquery's operator. Rows of several values compare as in SQL: "=" by each
+    value, "<" by the first that differs."""
+    pairs = [(left.type, right.type) for left, right in zip(subquery.left, subquery.outputs, strict=True)]
+    name = subquery.operator
+    if len(pairs) == 1:
+        compare = comparison(name, *pairs[0])
+
+        def single(left: Row, right: Row) -> bool | None:
+            return None if left[0] is None or right[0] is None else bool(compare(left[0], right[0]))
+        return single
+    equals = [comparison("=", *types) for types in pairs]
+    if name in ("=", "<>"):
+        is_wanted = name == "="
+
+        def equality(left: Row, right: Row) -> bool | None:
+            result: bool | None = is_wanted
+            for equal, first, second in zip(equals, left, right, strict=True):
+                if first is None or second is None:
+                    result = None
+                elif not equal(first, second):
+                    return not is_wanted
+            return result
+        return equality
+    before = [comparison(name[0], *types) for types in pairs]
+
+    def order(left: Row, right: Row) -> bool | None:
+        for equal, precedes, first, second in zip(equals, before, left, right, strict=True):
+            if first is None or second is None:
+                return None
+            if not equal(first, second):
+                return bool(precedes(first, second))
+        return len(name) == 2
+    return order

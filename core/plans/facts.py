@@ -1,0 +1,194 @@
+"""Facts about a part of a plan, computed once and kept with the part.
+
+    facts(expression)     columns    the columns that it reads
+                          traits     flags: NULL, SUBQUERY, VOLATILE, ...
+    facts(node)           the same, and `created`: the columns that it creates
+
+Planning needs the facts of the same conditions many times. Plans never change, so their facts stay true.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from phantomdb.core.functions.registry import Volatility, volatility_of
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import is_immutable_cast
+from phantomdb.core.query.planning.rewrite import created_columns, reading_names
+
+NULL = 1                                 # it has a constant that is NULL
+SUBQUERY = 2
+ROWS = 4                                 # a subquery that is not a single value: EXISTS, IN, ...
+VOLATILE = 8                             # its value changes with each call: random(), nextval()
+CONTEXT = 16                             # it depends on the time, a setting or the session's time zone
+FIELD = 32                               # a field of a document
+PARAMETER = 64
+ELSEWHERE = 128  # it reads rows other than current ones of tables: generated, of the catalog, of the past
+RECORD = 256                             # it is for the row executor: stored records, users' functions, the catalog
+ROUTINE = 512                            # it calls a function that a user has defined
+WRITES = 1024                            # ... which may change rows
+
+_NONE: frozenset[int] = frozenset()
+_IN_TURN = ("choice", "nullif")          # the vector executor computes their arguments more often than it should
+_WRITING = ("pg_notify",)                # its threads cannot write in the transaction
+
+
+class Facts:
+    __slots__ = ("columns", "created", "traits")
+
+    def __init__(self, columns: frozenset[int], traits: int, created: frozenset[int] = _NONE) -> None:
+        self.columns, self.traits, self.created = columns, traits, created
+
+
+NOTHING = Facts(_NONE, 0)
+_OF_NULL = Facts(_NONE, NULL)
+_OF_PARAMETER = Facts(_NONE, PARAMETER)
+_keep: Callable[[Any, Facts], None] = vars(plan.Part)["facts"].__set__           # plans are frozen
+
+
+def facts(part: plan.Part) -> Facts:
+    """The facts of `part`. RecursionError: it is nested too deeply for Python; a long chain of operators is not."""
+    try:
+        result: Facts = part.facts
+        return result
+    except AttributeError:
+        pass
+    chain = [part]                       # a chain a + b + c + ... nests in its first argument
+    while (cls := chain[-1].__class__) is plan.Call and chain[-1].arguments:              # type: ignore[attr-defined]
+        first = chain[-1].arguments[0]                                                    # type: ignore[attr-defined]
+        if first.__class__ is not plan.Call or hasattr(first, "facts"):
+            break
+        chain.append(first)
+    while chain:
+        part = chain.pop()
+        cls = part.__class__
+        result = _RULES.get(cls, _of_parts)(part)
+        _keep(part, result)
+    return result
+
+
+def traits_of(statement: plan.Statement) -> int:
+    """The traits of all parts of a statement."""
+    return _of_parts(statement).traits
+
+
+def _of_literal(literal: Any) -> Facts:
+    return _OF_NULL if literal.value is None else NOTHING
+
+
+def _of_column(column: Any) -> Facts:
+    return Facts(frozenset((column.id,)), 0)
+
+
+def _of_call(call: Any) -> Facts:
+    volatility = volatility_of(call.name, call.arguments)
+    traits = 0 if volatility is Volatility.IMMUTABLE else CONTEXT if volatility is Volatility.STABLE else \
+        _of_routine(call) if call.name == "call routine" else CONTEXT | VOLATILE
+    columns = _NONE
+    for argument in call.arguments:
+        if argument.__class__ is plan.Literal:
+            if argument.value is None:
+                traits |= NULL
+            continue
+        argument_facts = facts(argument)
+        traits |= argument_facts.traits
+        if argument_facts.columns is not columns:
+            columns = columns | argument_facts.columns if columns else argument_facts.columns
+    if traits & VOLATILE and (call.name in _IN_TURN or call.name in _WRITING):
+        traits |= RECORD
+    return Facts(columns, traits)
+
+
+def _of_routine(call: Any) -> int:
+    may_write = call.arguments[1].value
+    return CONTEXT | RECORD | ROUTINE | (VOLATILE | WRITES if may_write else 0)
+
+
+def _of_cast(cast: Any) -> Facts:
+    argument_facts = facts(cast.argument)
+    if is_immutable_cast(cast.argument.type, cast.type):
+        return argument_facts
+    return Facts(argument_facts.columns, argument_facts.traits | CONTEXT)
+
+
+def _of_field(field: Any) -> Facts:
+    document_facts = facts(field.document)
+    return Facts(document_facts.columns, document_facts.traits | FIELD)
+
+
+def _of_subquery(subquery: Any) -> Facts:
+    plan_facts = facts(subquery.plan)
+    columns, traits = plan_facts.columns, plan_facts.traits | SUBQUERY
+    if subquery.kind is not plan.SubqueryKind.SCALAR:
+        traits |= ROWS
+    for left in subquery.left:
+        other = facts(left)
+        columns, traits = columns | other.columns, traits | other.traits
+    return Facts(columns, traits)
+
+
+def _of_scan(scan: Any) -> Facts:
+    created = frozenset([item.column.id for item in scan.columns])
+    traits = 0
+    for item in scan.columns:
+        if item.source == plan.ROW_RECORD:
+            traits = RECORD
+    if scan.as_of is None:
+        return Facts(_NONE, traits, created)
+    return Facts(facts(scan.as_of).columns, traits | ELSEWHERE, created)
+
+
+def _of_filter(node: Any) -> Facts:
+    below, condition_facts = facts(node.input), facts(node.condition)
+    return Facts((condition_facts.columns | below.columns) - below.created, condition_facts.traits | below.traits,
+                 below.created)
+
+
+def _of_project(node: Any) -> Facts:
+    below = facts(node.input)
+    traits = below.traits
+    columns = set(below.columns)
+    for item in node.items:
+        item_facts = facts(item.expression)
+        traits |= item_facts.traits
+        columns |= item_facts.columns
+    return Facts(frozenset(columns - below.created), traits,
+                 below.created.union([item.column.id for item in node.items]))
+
+
+def _of_join(node: Any) -> Facts:
+    left, right = facts(node.left), facts(node.right)
+    on = NOTHING if node.condition is None else facts(node.condition)
+    created = left.created | right.created
+    return Facts((left.columns | right.columns | on.columns) - created, left.traits | right.traits | on.traits, created)
+
+
+def _of_parts(part: Any) -> Facts:
+    """The facts of any other part: what its parts read, except columns that it or its inputs create."""
+    columns: set[int] = set()
+    created: set[int] = set()
+    traits = _TRAITS.get(part.__class__, 0) | (_of_routine(part) if getattr(part, "name", "") == "routine rows" else 0)
+    waiting = [getattr(part, name) for name in reading_names(part.__class__)]
+    while waiting:
+        item = waiting.pop()
+        if item.__class__ is tuple:
+            waiting += item
+        elif isinstance(item, plan.Part):
+            item_facts = facts(item)
+            columns |= item_facts.columns
+            created |= item_facts.created
+            traits |= item_facts.traits
+        else:
+            waiting += [getattr(item, name) for name in reading_names(item.__class__)]
+    if isinstance(part, plan.Node):
+        created.update(column.id for column in created_columns(part))
+        return Facts(frozenset(columns - created), traits, frozenset(created))
+    return Facts(frozenset(columns), traits)
+
+
+_TRAITS = {plan.VirtualTable: ELSEWHERE | RECORD, plan.TableFunction: ELSEWHERE}
+_RULES: dict[type, Callable[[Any], Facts]] = {
+    plan.Literal: _of_literal, plan.Column: _of_column, plan.Call: _of_call, plan.Cast: _of_cast,
+    plan.Field: _of_field, plan.Parameter: lambda _: _OF_PARAMETER, plan.Subquery: _of_subquery,
+    plan.Scan: _of_scan, plan.Filter: _of_filter, plan.Project: _of_project, plan.Join: _of_join,
+}

@@ -1,0 +1,610 @@
+"""The logical plan: what every frontend compiles to and both executors run.
+
+    SELECT name, count(*) FROM item WHERE price > 5 GROUP BY name ORDER BY 2 DESC LIMIT 3
+
+    Limit(3)
+      Sort(c6 descending)
+        Aggregate(keys c5 = c1; c6 = count(*))
+          Filter(c2 > 5)
+            Scan(table 17: c1 = column 2, c2 = column 3)
+
+Everything is resolved: tables and stored columns are catalog ids, every output of every node has its own number
+(`Column.id`, unique in the statement), every expression has a type, and every conversion is a Cast. So a reference
+needs no qualifier, a correlated subquery just names an outer column, and the lower layers know nothing of names, scopes
+or the query's syntax.
+
+Nodes are values: immutable, compared by content. `core/plans/builder.py` makes them.
+"""
+from __future__ import annotations
+
+from enum import StrEnum
+from itertools import count
+from typing import Any
+
+from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core._ext.values.field_path import EQUAL
+from phantomdb.core.values import BOOL, Type, Value
+
+# Scan outputs that are not stored columns: the row's encoded primary key, and its record (the other columns in their
+# stored form), which only the row executor provides.
+ROW_KEY = -1
+ROW_RECORD = -2
+# For RETURNING of an INSERT: 0 for a new row, another number if ON CONFLICT has updated an existing one.
+ROW_CHANGE = -3
+
+
+class Part:
+    """An expression or a node. `facts` caches what planning/facts.py has derived; it is not part of the value."""
+
+    __slots__ = ("facts",)
+    facts: Any
+
+
+# -------------------------------------------------------------------- expressions
+
+@dataclass(frozen=True, slots=True)
+class Expression(Part):
+    """Has a type; may be evaluated for a row."""
+
+    type: Type
+
+
+@dataclass(frozen=True, slots=True)
+class Literal(Expression):
+    value: Value
+    is_untyped: bool = False             # a quoted string without a type, which its context decides
+
+    def __hash__(self) -> int:
+        # Lists and dicts cannot be hashed, but equal ones have the same repr().
+        return hash((self.type, repr(self.value)))
+
+
+@dataclass(frozen=True, slots=True)
+class Parameter(Expression):
+    index: int                           # from 0
+    is_untyped: bool = False             # passed as str or None: its context decides the type
+
+
+@dataclass(frozen=True, slots=True)
+class Column(Expression):
+    """An output of a node, by its number; in a correlated subquery, of a node outside of it."""
+
+    id: int
+    name: str = field(default="", compare=False)             # for EXPLAIN and messages only
+
+
+_numbers = count(1 << 32)
+
+
+def extra_column(type_: Type, name: str = "") -> Column:
+    """A column that the core adds to a plan. Its number is above all those that a builder assigns."""
+    return Column(type_, next(_numbers), name)
+
+
+@dataclass(frozen=True, slots=True)
+class Call(Expression):
+    """A scalar function or operator of core/functions: `name` with arguments already converted to what the
+    chosen overload takes. Also "and", "or", "not", "is null", "in" (first argument in the others)."""
+
+    name: str
+    arguments: tuple[Expression, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Cast(Expression):
+    """A conversion to `type`. An explicit one may lose data (text is cut to its length); an implicit one raises."""
+
+    argument: Expression
+    is_explicit: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Field(Expression):
+    """The value at a path of names in a document; NULL if it is null or missing. With the type `any` or jsonb it may be
+    any value. With another type, a value that does not have it raises FieldMismatch when it is read, and the statement
+    must be planned again with `any`. `reading` says which values count as having the type
+    (core/_ext/values/field_path)."""
+
+    document: Expression                 # jsonb or any
+    path: tuple[str, ...]
+    reading: int = EQUAL
+
+
+@dataclass(frozen=True, slots=True)
+class Case(Expression):
+    """The value of the first branch whose condition is true, else the default."""
+
+    branches: tuple[tuple[Expression, Expression], ...]
+    default: Expression
+
+
+@dataclass(frozen=True, slots=True)
+class SortKey:
+    expression: Expression
+    is_descending: bool = False
+    nulls_first: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class AggregateCall(Expression):
+    """Only as an item of Aggregate or, with a window around it, of Window. Of an ordered-set aggregate (WITHIN GROUP)
+    the arguments are the direct ones, then the values that `order_by` sorts."""
+
+    name: str
+    arguments: tuple[Expression, ...]
+    is_distinct: bool = False
+    order_by: tuple[SortKey, ...] = ()                       # of the values, or WITHIN GROUP
+    condition: Expression | None = None                      # FILTER (WHERE ...)
+
+
+class FrameUnit(StrEnum):
+    ROWS = "rows"
+    RANGE = "range"
+    GROUPS = "groups"
+
+
+class BoundKind(StrEnum):
+    UNBOUNDED_PRECEDING = "unbounded preceding"
+    PRECEDING = "preceding"
+    CURRENT_ROW = "current row"
+    FOLLOWING = "following"
+    UNBOUNDED_FOLLOWING = "unbounded following"
+
+
+@dataclass(frozen=True, slots=True)
+class Frame:
+    unit: FrameUnit
+    start: BoundKind
+    start_offset: Expression | None
+    stop: BoundKind
+    stop_offset: Expression | None
+    exclude: str = ""                                        # "", "current row", "group", "ties"
+
+
+@dataclass(frozen=True, slots=True)
+class WindowCall(Expression):
+    """Only as an item of Window."""
+
+    call: AggregateCall                                      # or a pure window function by its name
+    partition_by: tuple[Expression, ...] = ()
+    order_by: tuple[SortKey, ...] = ()
+    frame: Frame | None = None
+    ignore_nulls: bool = False
+
+
+class SubqueryKind(StrEnum):
+    SCALAR = "scalar"                    # one column, at most one row; NULL for none
+    EXISTS = "exists"
+    ANY = "any"                          # left OPERATOR ANY (rows); IN is = ANY
+    ALL = "all"
+    ARRAY = "array"                      # all rows of one column as an array
+    ROWS = "rows"                        # all rows, in their order, as an array of rows
+
+
+@dataclass(frozen=True, slots=True)
+class Subquery(Expression):
+    kind: SubqueryKind
+    plan: Node
+    outputs: tuple[Column, ...]          # the columns of the plan that count, in order
+    operator: str = ""                   # ANY, ALL: =, <>, <, <=, >, >=
+    left: tuple[Expression, ...] = ()    # ANY, ALL: as many as outputs
+
+
+# -------------------------------------------------------------------- nodes
+
+@dataclass(frozen=True, slots=True)
+class Node(Part):
+    """Yields rows. Its outputs are the columns it lists and, unless stated otherwise, those of its input."""
+
+
+@dataclass(frozen=True, slots=True)
+class FieldSource:
+    """A Field of the documents in a stored column, read without the rest of them."""
+
+    stored: int
+    path: tuple[str, ...]
+    type: Type
+    reading: int = EQUAL
+
+
+Source = int | FieldSource               # id of a stored column in the catalog, ROW_KEY, or a field
+
+
+@dataclass(frozen=True, slots=True)
+class ScanColumn:
+    column: Column
+    source: Source
+
+    @property
+    def stored(self) -> int:
+        """The source as the id of a stored column, as in a frontend's plan. Only optimized plans scan fields."""
+        assert isinstance(self.source, int)
+        return self.source
+
+
+@dataclass(frozen=True, slots=True)
+class Scan(Node):
+    """All rows of a table. Which index or range is read is the executors' choice (core/query/planning/access.py)."""
+
+    table: int
+    columns: tuple[ScanColumn, ...]
+    as_of: Expression | None = None      # a timestamp, or a moment; None: the transaction's snapshot
+    is_invokers: bool = False            # in the query of a view: it is read with the rights of the view's user
+
+
+@dataclass(frozen=True, slots=True)
+class ViewScan(Node):
+    """All rows of a view, for a role that rules may concern: core/access/guard.py puts the view's query in its place.
+    The source of a column is its position, from 1."""
+
+    view: int
+    columns: tuple[ScanColumn, ...]
+    as_of: Expression | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class RowsByKey(Node):
+    """The rows of a table at the ROW_KEYs of an array, in its order; missing rows are skipped. Only the row executor
+    runs it."""
+
+    table: int
+    columns: tuple[ScanColumn, ...]
+    keys: Expression
+
+
+@dataclass(frozen=True, slots=True)
+class Values(Node):
+    """Rows written out. No columns and one empty row: SELECT without FROM."""
+
+    columns: tuple[Column, ...]
+    rows: tuple[tuple[Expression, ...], ...]
+
+
+@dataclass(frozen=True, slots=True)
+class TableFunction(Node):
+    """A function that yields rows: generate_series, unnest, jsonb_array_elements, ..."""
+
+    name: str
+    arguments: tuple[Expression, ...]
+    columns: tuple[Column, ...]
+    ordinality: Column | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class VirtualTable(Node):
+    """Rows made from the catalog by name: information_schema and pg_catalog."""
+
+    name: str
+    columns: tuple[ScanColumn, ...]      # source: position of the column
+
+
+@dataclass(frozen=True, slots=True)
+class Filter(Node):
+    input: Node
+    condition: Expression
+
+
+@dataclass(frozen=True, slots=True)
+class Item:
+    column: Column
+    expression: Expression
+
+
+@dataclass(frozen=True, slots=True)
+class Project(Node):
+    """Outputs are the items alone."""
+
+    input: Node
+    items: tuple[Item, ...]
+
+
+class JoinKind(StrEnum):
+    INNER = "inner"
+    LEFT = "left"
+    RIGHT = "right"
+    FULL = "full"
+    CROSS = "cross"
+
+
+@dataclass(frozen=True, slots=True)
+class Join(Node):
+    """Outputs are those of both. Lateral: the right side may name columns of the left."""
+
+    kind: JoinKind
+    left: Node
+    right: Node
+    condition: Expression | None = None
+    is_lateral: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Aggregate(Node):
+    """Outputs are keys and aggregates. `sets`: GROUPING SETS as positions of keys; None groups by all of them.
+    No keys and no sets: one row, also for no input. `grouping`: (column, positions) for each grouping() call."""
+
+    input: Node
+    keys: tuple[Item, ...]
+    aggregates: tuple[Item, ...]                             # expressions are AggregateCalls
+    sets: tuple[tuple[int, ...], ...] | None = None
+    grouping: tuple[tuple[Column, tuple[int, ...]], ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Window(Node):
+    """Adds a column for each item; expressions are WindowCalls."""
+
+    input: Node
+    items: tuple[Item, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Distinct(Node):
+    """One row of each group that is equal in `on` (None: in `columns`, which are all that count). With `on`, the first
+    in the order given."""
+
+    input: Node
+    columns: tuple[Column, ...]
+    on: tuple[Expression, ...] | None = None
+    order_by: tuple[SortKey, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Sort(Node):
+    input: Node
+    keys: tuple[SortKey, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Limit(Node):
+    """`with_ties`: also the rows equal to the last one in the order of the Sort below. `is_barrier`: it passes all
+    rows, with an offset of 0, and only keeps conditions that may fail from the rows that its input hides."""
+
+    input: Node
+    count: Expression | None
+    offset: Expression | None = None
+    with_ties: bool = False
+    is_barrier: bool = False
+
+
+class SetKind(StrEnum):
+    UNION = "union"
+    INTERSECT = "intersect"
+    EXCEPT = "except"
+
+
+@dataclass(frozen=True, slots=True)
+class SetOperation(Node):
+    """Outputs are `columns`; each side gives those listed for it, by position, of equal types."""
+
+    kind: SetKind
+    is_all: bool
+    left: Node
+    right: Node
+    columns: tuple[Column, ...]
+    left_columns: tuple[Column, ...]
+    right_columns: tuple[Column, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class CommonTable:
+    """WITH: a query that its body may read any number of times. Recursive: `recursive` reads the rows of the step
+    before through CommonScan of the same number, until it yields none."""
+
+    id: int
+    plan: Node
+    outputs: tuple[Column, ...]
+    recursive: Node | None = None
+    recursive_outputs: tuple[Column, ...] = ()
+    is_union_all: bool = True
+    is_materialized: bool | None = None                      # None: the executor decides
+
+
+@dataclass(frozen=True, slots=True)
+class With(Node):
+    tables: tuple[CommonTable, ...]
+    input: Node
+
+
+@dataclass(frozen=True, slots=True)
+class CommonScan(Node):
+    """Reads a CommonTable; `columns` stand for its outputs, by position."""
+
+    table: int
+    columns: tuple[Column, ...]
+
+
+class LockWait(StrEnum):
+    WAIT = "wait"
+    NOWAIT = "nowait"
+    SKIP = "skip locked"
+
+
+@dataclass(frozen=True, slots=True)
+class RowLock:
+    """A lock on rows of one table. `key` is an output of the plan, the ROW_KEY of a scan. Shared: FOR SHARE."""
+
+    table: int
+    key: Column
+    is_shared: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class RowLocks:
+    """SELECT ... FOR UPDATE; see core/query/changes/locking.py."""
+
+    rows: tuple[RowLock, ...]
+    wait: LockWait = LockWait.WAIT
+
+
+@dataclass(frozen=True, slots=True)
+class Query:
+    """A plan that yields a result: the columns in their order, with the names users see."""
+
+    plan: Node
+    names: tuple[str, ...]
+    columns: tuple[Column, ...]
+    locks: RowLocks | None = None
+
+
+# -------------------------------------------------------------------- changes of rows
+
+@dataclass(frozen=True, slots=True)
+class Default(Expression):
+    """DEFAULT in a list of values: the column's default. It cannot be part of a larger expression."""
+
+
+@dataclass(frozen=True, slots=True)
+class Assignment:
+    """A stored column gets the value of an expression over the outputs of the source, or its Default."""
+
+    target: int
+    expression: Expression
+
+
+@dataclass(frozen=True, slots=True)
+class Returning:
+    """What a change returns for each affected row: expressions over the columns of `stored` (the new row; for a delete
+    the old one) and the outputs of the source."""
+
+    names: tuple[str, ...]
+    items: tuple[Item, ...]
+    stored: tuple[ScanColumn, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class OnConflict:
+    """What an insert does when a unique index already has the key. `index`: the id of that index (the table's id for
+    its primary key); None: any. Without assignments it does nothing. The assignments and the condition may refer to
+    `existing`, the stored row, and `proposed`, the row that was to be inserted."""
+
+    index: int | None
+    assignments: tuple[Assignment, ...] = ()
+    existing: tuple[ScanColumn, ...] = ()
+    proposed: tuple[ScanColumn, ...] = ()
+    condition: Expression | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ViewCheck:
+    """WITH CHECK OPTION: the condition of a view, over stored columns by their ids, is true for each new row."""
+
+    view: str
+    condition: Expression
+
+
+@dataclass(frozen=True, slots=True)
+class PolicyCheck:
+    """Row security refuses a change with `message` unless the condition, over stored columns by their ids, is true:
+    for the new row of an "insert" or "update", or for the row that ON CONFLICT or MERGE is about to "update" or
+    "delete"."""
+
+    command: str
+    is_of_new_row: bool
+    condition: Expression
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
+class Insert:
+    """Rows of `source` into a table. Columns without an assignment get their default. `view`: the one that the
+    statement names instead of the table, if rules may concern its role; `source` then lacks the view's conditions."""
+
+    table: int
+    source: Node
+    assignments: tuple[Assignment, ...]
+    on_conflict: OnConflict | None = None
+    returning: Returning | None = None
+    checks: tuple[ViewCheck, ...] = ()
+    view: int = 0
+    policies: tuple[PolicyCheck, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Update:
+    """`source` yields ROW_KEY of each row to change as `key`, and what the assignments name."""
+
+    table: int
+    source: Node
+    key: Column
+    assignments: tuple[Assignment, ...]
+    returning: Returning | None = None
+    checks: tuple[ViewCheck, ...] = ()
+    view: int = 0
+    policies: tuple[PolicyCheck, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Delete:
+    table: int
+    source: Node
+    key: Column
+    returning: Returning | None = None
+    view: int = 0
+
+
+class MergeAction(StrEnum):
+    UPDATE = "update"
+    DELETE = "delete"
+    INSERT = "insert"
+    NOTHING = "nothing"
+
+
+@dataclass(frozen=True, slots=True)
+class MergeClause:
+    """WHEN: the first clause whose condition is true says what happens to a row of the source."""
+
+    is_matched: bool
+    condition: Expression | None
+    action: MergeAction
+    assignments: tuple[Assignment, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Merge:
+    """`source` is the source of MERGE joined to the target; `key` is NULL where there is no match."""
+
+    table: int
+    source: Node
+    key: Column
+    clauses: tuple[MergeClause, ...]
+    policies: tuple[PolicyCheck, ...] = ()
+
+
+Change = Insert | Update | Delete | Merge
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """A change, or a query with locks, that runs before the statement containing it. Its result becomes that
+    statement's parameter number `parameter`: the value of its single row, or with `is_array` those of all rows. If
+    `parameter` is None, a CommonScan of `table` reads the rows."""
+
+    statement: Query | Change
+    columns: tuple[Column, ...]
+    table: int = 0
+    parameter: int | None = None
+    is_array: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Steps:
+    """WITH moved AS (DELETE ... RETURNING *) INSERT ...; UPDATE ... WHERE id = (SELECT ... FOR UPDATE)"""
+
+    before: tuple[Step, ...]
+    last: Query | Change
+
+
+Statement = Query | Change | Steps
+ROUTINE_CALLS = ("call routine", "routine rows")             # of users' functions: functions/routines.py
+
+
+def called_routine(part: object) -> int | None:
+    """The id of the function that a Call or TableFunction calls; None: it is no call of a user's function."""
+    if isinstance(part, Call | TableFunction) and part.name in ROUTINE_CALLS:
+        function = part.arguments[0]
+        return function.value if isinstance(function, Literal) and isinstance(function.value, int) else None
+    return None
+
+
+TRUE = Literal(BOOL, True)
+FALSE = Literal(BOOL, False)

@@ -1,0 +1,1 @@
+"""Subscriptions: the hub that follows commits, and the queries that it keeps up to date."""

@@ -1,0 +1,185 @@
+"""The result of a statement: its rows in the forms that Python users want, or the number of rows it changed."""
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any, Protocol
+
+from phantomdb.core._ext.rows.result_fields import ResultFields
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.support.hints import RESULT, hide, lead
+from phantomdb.core.values import Type
+
+if TYPE_CHECKING:
+    import pandas
+    import polars
+    import pyarrow as pa
+
+Row = tuple[Any, ...]
+
+PART_ROWS = 1000                     # rows converted from Arrow at a time
+
+
+class ArrowSource(Protocol):
+    """Rows that are Arrow already (core/query/vector/executor.py)."""
+
+    def fetchall(self) -> list[Row]: ...
+    def parts(self, size: int, start: int = 0) -> Iterator[list[Row]]: ...
+    def arrow(self) -> pa.Table: ...
+
+
+class RowStream(Protocol):
+    """Rows that can be read once: a Result, or a VectorResult while its transaction is open."""
+
+    @property
+    def names(self) -> tuple[str, ...]: ...
+    @property
+    def types(self) -> tuple[Type, ...]: ...
+    def fetchmany(self, size: int = 1) -> list[Row]: ...
+    def __arrow_c_stream__(self, requested_schema: object = None) -> object: ...
+
+
+class Result(ResultFields):
+    """The result of a statement. Iterating yields tuples. `row_count` is the number of rows changed or returned, or -1
+    if that does not apply."""
+
+    __slots__ = ()
+    __match_args__ = ("names", "types", "_rows", "_source", "tag", "row_count")
+
+    def __init__(self, names: tuple[str, ...] = (), types: tuple[Type, ...] = (), _rows: list[Row] | None = None,
+                 _source: ArrowSource | None = None, tag: str = "", row_count: int = -1, _at: int = 0) -> None:
+        self.names, self.types, self._rows, self._source = names, types, _rows, _source
+        self.tag, self.row_count, self._at, self._part = tag, row_count, _at, ()
+
+    @property
+    def has_rows(self) -> bool:
+        """Whether the statement is of a kind that returns rows, even if it returned none."""
+        return bool(self.names) or self._source is not None
+
+    def _all(self) -> list[Row]:
+        if self._rows is None:
+            self._rows = self._source.fetchall() if self._source is not None else []
+            if self.row_count < 0 or self._source is not None:
+                self.row_count = len(self._rows)
+        return self._rows
+
+    def parts(self, size: int) -> Iterator[list[Row]]:
+        """All rows in batches that are converted on demand, for a caller that reads them once."""
+        return iter((self._all(),)) if self._source is None or self._rows is not None else self._source.parts(size)
+
+    def streams(self, least: int, size: int) -> tuple[int, Iterator[bytes]] | None:
+        """(row count, Arrow streams of about `size` bytes each), for ReceivedRows in another process. None: there are
+        fewer than `least` rows, or they are not in Arrow form."""
+        source: Any = self._source
+        if self._rows is not None or not hasattr(source, "streams") or source.row_count < least:
+            return None
+        return source.row_count, source.streams(size)
+
+    def _next_part(self) -> bool:
+        """Converts the next batch of rows; False: there are no more."""
+        if self._parts is None:
+            assert self._source is not None
+            self._parts = self._source.parts(PART_ROWS, self._at)
+        self._part, self._part_at = next(self._parts, ()), 0
+        return len(self._part) > 0
+
+    def fetchmany(self, size: int = 1) -> list[Row]:
+        if self._rows is None and self._source is not None:
+            fetched: list[Row] = []
+            while len(fetched) < size and (self._part_at < len(self._part) or self._next_part()):
+                some = self._part[self._part_at:self._part_at + size - len(fetched)]
+                self._part_at += len(some)
+                fetched += some
+            self._at += len(fetched)
+            return fetched
+        rows = self._all()[self._at:self._at + size]
+        self._at += len(rows)
+        return rows
+
+    def fetchone(self) -> Row | None:
+        """The next row, or None."""
+        if self._rows is None and self._source is not None:
+            if self._part_at == len(self._part) and not self._next_part():
+                return None
+            self._at += 1
+            self._part_at += 1
+            return self._part[self._part_at - 1]
+        rows = self._all()
+        if self._at >= len(rows):
+            return None
+        self._at += 1
+        return rows[self._at - 1]
+
+    def scalar(self) -> Any:
+        """The first value of the first row, or None."""
+        if self._rows is None and self._source is not None:
+            first = next(self._source.parts(1), ())
+            return first[0][0] if first else None
+        rows = self._all()
+        return rows[0][0] if rows else None
+
+    def dicts(self) -> list[dict[str, Any]]:
+        """All rows as dictionaries by column name. If two columns have the same name, the last one wins."""
+        return [dict(zip(self.names, row, strict=True)) for row in self._all()]
+
+    def __iter__(self) -> Iterator[Row]:
+        while (row := self.fetchone()) is not None:
+            yield row
+
+    def __len__(self) -> int:
+        if self._rows is None and self._source is not None and self.row_count >= 0:
+            return self.row_count                            # without converting or fetching the rows
+        return len(self._all())
+
+    # ---------------------------------------------------------------- Arrow and data frames
+
+    def arrow(self) -> pa.Table:
+        """All rows as an Arrow table."""
+        if self._source is not None:
+            return self._source.arrow()
+        from phantomdb.core.query.vector.arrow.rows import table_of
+        return table_of(self.names, self.types, self._all(), is_for_users=True)
+
+    def __arrow_c_stream__(self, requested_schema: object = None) -> object:
+        return self.arrow().__arrow_c_stream__(requested_schema)
+
+    def pandas(self) -> pandas.DataFrame:
+        """All rows as a pandas data frame."""
+        return self.arrow().to_pandas()
+
+    def polars(self) -> polars.DataFrame:
+        """All rows as a polars data frame."""
+        import polars
+        frame = polars.from_arrow(self.arrow())
+        assert isinstance(frame, polars.DataFrame)
+        return frame
+
+    def _first(self) -> tuple[tuple[str, ...], tuple[Type, ...], list[Row], int]:
+        """(names, types, first rows, row count) for display. The rows do not count as fetched."""
+        from phantomdb.core.query.result.html import SHOWN_ROWS
+        rows = next(self.parts(SHOWN_ROWS), [])[:SHOWN_ROWS]
+        return self.names, self.types, rows, self.row_count
+
+    def __repr__(self) -> str:
+        if self.has_rows and self.names:
+            from phantomdb.core.query.result.text import table
+            try:
+                return table(*self._first())
+            except PhantomError:                             # the database is closed, or the rows are gone
+                pass
+        return f"<phantomdb.Result {self.tag or ', '.join(self.names)}>"
+
+    def _repr_html_(self) -> str | None:
+        """For notebooks."""
+        if not self.has_rows:
+            return None
+        from phantomdb.core.query.result.html import table
+        return table(*self._first())
+
+
+lead(Result, RESULT)
+hide(Result, "parts", "streams")
+
+
+def result_of(names: Sequence[str], types: Sequence[Type], rows: list[Row], tag: str = "") -> Result:
+    """A result whose rows are all in memory."""
+    return Result(tuple(names), tuple(types), rows, None, tag, len(rows))

@@ -1,0 +1,164 @@
+"""Runs functions, procedures and triggers in the session that calls them. The SQL frontend interprets their bodies.
+
+Their statements share all that the session has: its transaction, locks, settings and notices. At "read committed" a
+statement sees what is committed when it begins. That holds for those of a routine, too, unless it is *enclosed*: the
+statement around it reads or writes rows, so that the snapshot must not move. Then both are settled as one, and they run
+again if the routine has taken a lock that another transaction may have held since the snapshot.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from threading import local
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from weakref import ref
+
+from phantomdb.core import context
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
+from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
+
+if TYPE_CHECKING:
+    from random import Random
+
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import CatalogObject, Trigger
+    from phantomdb.core.tables.index_layout import Row
+    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.values import Type
+
+T = TypeVar("T")
+
+
+class CallingSession(Protocol):
+    """What routines need of a Session."""
+
+    is_read_only: bool
+    settings: dict[str, str]
+    trigger_depth: int
+
+    @property
+    def search_path(self) -> tuple[str, ...]: ...
+    @search_path.setter
+    def search_path(self, path: tuple[str, ...]) -> None: ...
+    def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T: ...
+    def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True) -> T: ...
+    def frontend(self, name: str) -> Any: ...
+
+    def take_identity(self, other: Any) -> None: ...
+
+
+class SessionRoutines:
+    """Runs routines for one session and one transaction. `rows` refers to this object, so the references back are weak:
+    in a cycle, a forgotten transaction would keep its snapshot and locks until the garbage collector runs."""
+
+    __slots__ = ("_rows", "_session")
+
+    def __init__(self, session: Callable[[], CallingSession | None], rows: RowTransaction) -> None:
+        self._session, self._rows = session, ref(rows)
+
+    def _running(self) -> tuple[CallingSession, RowTransaction]:
+        session, rows = self._session(), self._rows()
+        assert session is not None and rows is not None      # one of their statements is running
+        return session, rows
+
+    @property
+    def trigger_depth(self) -> int:
+        return self._running()[0].trigger_depth
+
+    def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
+        """The row that the trigger's function returns; None: NULL. ObjectInUse: it has changed the table's columns or
+        indexes, by which its row is about to be written."""
+        session, rows = self._running()
+        catalog = rows.catalog
+        session.trigger_depth += 1
+        try:
+            returned: Row | None = session.nested(
+                rows, lambda: session.frontend("sql").fire(table, trigger, operation, new, old), is_enclosed=True)
+        finally:
+            session.trigger_depth -= 1
+        if rows.catalog is not catalog and not (trigger.is_after or trigger.for_statement):
+            now = rows.catalog.get(table.id)
+            if not isinstance(now, Table) or (now.columns, now.indexes) != (table.columns, table.indexes):
+                raise ObjectInUse(f'trigger "{trigger.name}" cannot alter or drop table "{table.name}" because it is '
+                                  "being used by active queries in this session", table=table.name)
+        return returned
+
+    def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+             ) -> Any:
+        """See context.Routines. FeatureNotSupported: it changes rows, though it may not."""
+        session, rows = self._running()
+        called, was_read_only = _function(rows.catalog, function), session.is_read_only
+        session.is_read_only = was_read_only or not may_write
+        try:
+            return session.nested(rows, lambda: session.frontend("sql").call(called, arguments, columns),
+                                  is_enclosed=not may_write)
+        except ReadOnlyTransaction:
+            if was_read_only or may_write:
+                raise
+            why = f"it is {called.volatility.upper()}" if called.volatility != "volatile" else "not in this query"
+            raise FeatureNotSupported(f"function {called.name} may not change rows: {why}") from None
+        finally:
+            session.is_read_only = was_read_only
+
+
+class DetachedRoutines:
+    """Runs functions where no session can be used: for the upkeep of indexes, and in the threads of the vector
+    executor. They read what is committed, and change nothing. `open_session` takes the name of a database."""
+
+    trigger_depth = 0
+
+    def __init__(self, open_session: Callable[[str], CallingSession], catalog: Callable[[], Catalog],
+                 caller: object = None) -> None:
+        self._open_session, self._catalog, self._caller = open_session, catalog, caller
+        self._threads = local()
+
+    def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+             ) -> Any:
+        """See context.Routines."""
+        sessions: dict[int, CallingSession] = vars(self._threads).setdefault("sessions", {})
+        if function not in sessions:
+            catalog = self._catalog()
+            schema = catalog.schema_by_id(_function(catalog, function).schema)
+            session = sessions[function] = self._open_session(catalog.objects[schema.database].name)
+            if self._caller is not None:
+                session.take_identity(self._caller)
+            session.search_path = tuple(dict.fromkeys((schema.name, *context.current().search_path, DEFAULT_SCHEMA)))
+        session = sessions[function]
+        return session.run(lambda rows: SessionRoutines(ref(session), rows.unguarded).call(
+            function, arguments, False, columns), writes=False)
+
+
+class SettingsOnDemand:
+    """The settings of a session that has not used SQL, whose frontend keeps them: a policy may ask for one."""
+
+    text = ""
+    chance: Random | None = None
+
+    def __init__(self, session: CallingSession) -> None:
+        self._session = session
+
+    def _kept(self) -> context.Configuration:
+        configuration: context.Configuration = self._session.frontend("sql").configuration
+        return configuration
+
+    def show(self, name: str) -> str | None:
+        is_programs = "." in name and not name.startswith("phantomdb.")
+        return self._session.settings.get(name) if is_programs else self._kept().show(name)
+
+    def all(self) -> Iterable[tuple[str, str, str]]:
+        return self._kept().all()
+
+    def change(self, name: str, value: str, is_local: bool) -> str:
+        return self._kept().change(name, value, is_local)
+
+    def listed(self, table: str) -> Iterable[Mapping[str, object]]:
+        return self._kept().listed(table)
+
+    def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
+        return self._kept().resolved(owner, expression)
+
+
+def _function(catalog: Catalog, number: int) -> Function:
+    function = catalog.get(number)
+    if not isinstance(function, Function):
+        raise UndefinedFunction(f"function {number} does not exist")
+    return function

@@ -1,0 +1,111 @@
+"""The services that a session provides to functions: sequences and advisory locks."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from phantomdb.core import context
+from phantomdb.core.activity.advisory_locks import AdvisoryLocks
+from phantomdb.core.catalog.catalog import relation_named
+from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.errors.statements import (
+    LockNotAvailable,
+    UndefinedObject,
+    UndefinedTable,
+    WrongObjectType,
+)
+from phantomdb.core.roles import Role
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.state import SessionState
+    from phantomdb.core.tables.rows import RowTransaction
+
+
+class SessionSequences:
+    """nextval() and related functions for one statement: sequences by name, and this session's last values."""
+
+    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
+        self._session, self._rows = session, rows
+
+    def _find(self, name: str) -> SequenceObject:
+        catalog = self._rows.catalog
+        database = catalog.database(self._session.name)
+        relation = None if database is None else relation_named(catalog, database.id, self._session.search_path, name)
+        if relation is None:
+            raise UndefinedTable(f'relation "{name}" does not exist')
+        if not isinstance(relation, SequenceObject):
+            raise WrongObjectType(f'"{name}" is not a sequence')
+        return relation
+
+    def _allowed(self, sequence: SequenceObject, *privileges: str) -> SequenceObject:
+        """InsufficientPrivilege: the session's role has none of the privileges."""
+        if (rights := self._session.limits(self._rows.catalog)) is not None:
+            rights.require_one(privileges, sequence)
+        return sequence
+
+    def next_value(self, name: str) -> int:
+        self._session.require_writing("take values of sequences")
+        sequence = self._allowed(self._find(name), "usage", "update")
+        value = self._rows.sequences.next(sequence)
+        self._session.sequence_values[sequence.id] = value
+        self._session.sequence_values[0] = value
+        return value
+
+    def current_value(self, name: str) -> int:
+        sequence = self._allowed(self._find(name), "usage", "select")
+        values = self._session.sequence_values
+        if sequence.id not in values:
+            raise UndefinedObject(f'currval of sequence "{sequence.name}" is not yet defined in this session')
+        return values[sequence.id]
+
+    def state(self, sequence: int, *others: str) -> tuple[int, int, bool]:
+        """last_value, log_cnt and is_called of the sequence with this id. It takes SELECT, or one of `others`."""
+        allowed = self._allowed(self._rows.catalog.sequence(sequence), "select", *others)
+        value, is_called = self._rows.sequences.current(allowed)
+        return value, 0, is_called
+
+    def last_value(self) -> int:
+        values = self._session.sequence_values
+        if 0 not in values:
+            raise UndefinedObject("lastval is not yet defined in this session")
+        return values[0]
+
+    def set_value(self, name: str, value: int, is_called: bool) -> int:
+        self._session.require_writing("set sequences")
+        sequence = self._allowed(self._find(name), "update")
+        self._rows.sequences.set(sequence, value, is_called)
+        if is_called:
+            self._session.sequence_values[sequence.id] = value
+        return value
+
+
+class SessionLocks:
+    """pg_advisory_lock() and related functions for one statement. One or two `numbers` identify a lock."""
+
+    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
+        self._session, self._rows = session, rows
+
+    def take(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool:
+        """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
+        committed. LockNotAvailable: lock_timeout has expired. NotLeader: there is no leader to grant it."""
+        session, holder = self._session, self._session.advisory_holder
+        session.require(Role.WRITER, "take advisory locks")  # or a reader could hold up writers
+        locks = holder.locks = self._rows.transaction.term.part(AdvisoryLocks)
+        is_patient = session.settings.get("lock_timeout", "0") == "0"
+        timeout_s = 0.0 if not waits else None if is_patient else session.lock_timeout_s
+        is_taken = locks.acquire(holder.number, (session.name, numbers), is_shared=is_shared, is_local=is_local,
+                                 timeout_s=timeout_s, check=context.current().check)
+        if waits and not is_taken:
+            raise LockNotAvailable("canceling statement due to lock timeout")
+        if not session.refresh(self._rows) and is_taken and is_local:
+            session.note_lock(self._rows, numbers)
+        return is_taken
+
+    def give_back(self, numbers: tuple[int, ...], *, is_shared: bool) -> bool:
+        """Releases a session lock; False: the session does not hold it."""
+        holder = self._session.advisory_holder
+        return holder.locks is not None and holder.locks.release(holder.number, (self._session.name, numbers),
+                                                                 is_shared=is_shared)
+
+    def give_back_all(self) -> None:
+        """Releases all session locks."""
+        self._session.release_locks(are_local=False)

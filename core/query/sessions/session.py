@@ -1,0 +1,681 @@
+"""A session: statements one after the other, each in the open transaction or in one of its own.
+
+    autocommit    BEGIN [statement] COMMIT            a conflict runs the statement again: nobody has seen a result
+    explicit      begin() ... commit()                a failed statement is undone, and the transaction refuses all
+                                                      further ones until rollback, as in PostgreSQL
+
+A session belongs to one thread at a time. Frontends pass it plans, definitions and parameters, and know nothing of
+executors.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
+from functools import cache, partial
+from importlib import import_module
+from types import ModuleType
+from typing import TYPE_CHECKING, Any, TypeVar
+from weakref import ref
+
+from phantomdb.core import context as statement_context
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.activity.backends import code_of
+from phantomdb.core.errors import PhantomError, RetryableConflict
+from phantomdb.core.errors.statements import (
+    InvalidSavepoint,
+    InvalidTransactionState,
+    QueryError,
+    ReadOnlyTransaction,
+    StatementTooComplex,
+    TransactionAborted,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import WRITES, facts
+from phantomdb.core.query.execution import Executor
+from phantomdb.core.query.fast.prepared import PreparedQueries
+from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.query.sessions.routines import SessionRoutines, SettingsOnDemand
+from phantomdb.core.query.sessions.services import SessionLocks, SessionSequences
+from phantomdb.core.query.sessions.state import Cursor, OpenDatabase, SessionSettings, SessionState
+from phantomdb.core.roles import OWNER, AnyRole, Role
+from phantomdb.core.storage.transactions import Isolation, KeyTransaction, LockMark, Tries
+from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.stopping import thread
+from phantomdb.core.tables.temporary import mark
+
+if TYPE_CHECKING:
+    from phantomdb.core.access.guard import Guarded
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.work import BuildIndex, Change
+    from phantomdb.core.query.live.hub import ChangeStream
+    from phantomdb.core.query.result import Result, RowStream
+    from phantomdb.core.tables.rows import ConstraintModes, RowTransaction
+
+T = TypeVar("T")
+S = TypeVar("S", bound=plan.Statement)
+MAX_DEPTH = 30                           # of nested statements in triggers and functions
+MAX_REPEATS = 8                          # of a statement whose routines take other locks each time
+RETRY_TIMEOUT_S = 10.0                   # of a statement in a transaction of its own
+
+
+class StalePlan(Exception):
+    """The catalog has changed since the statement was bound. Nothing was done; bind it again."""
+
+
+@dataclass(frozen=True, slots=True)
+class Savepoint:
+    """What a transaction can return to."""
+
+    name: str
+    depth: int                                               # how many named ones there are, with this one
+    mark: int                                                # in the transaction's writes
+    locks: LockMark
+    catalog: Catalog
+    settings: tuple[SessionSettings, SessionSettings | None] | None
+    cursors: dict[str, Cursor]
+    constraint_modes: ConstraintModes | None
+
+
+class Session(SessionState):
+    """Made by Database.session()."""
+
+    def __init__(self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
+                 ) -> None:
+        super().__init__(database, name, user, role)
+        self.executor = self._unguarded = Executor(self, self.engine.shared(PreparedQueries, self.engine))
+        self._guarded: Executor | None = None
+        if role is not Role.ADMIN:
+            self._choose_executor()
+        self._owns_transaction, self._make_routines = True, partial(SessionRoutines, ref(self))
+        self._savepoints = []
+        self._later = []                                     # indexes to be built after the commit
+        self._frontends: dict[str, Any] = {}
+        self.has_row_work = False                            # the last attempt had a definition that works on rows
+        self.is_repeated = False                             # `commits` makes the call again, after a conflict
+
+    def frontend(self, name: str) -> Any:
+        """The frontend `name` in this session, the same object each time. FeatureNotSupported: it is not installed."""
+        language = self._frontends.get(name)
+        if language is None:
+            from phantomdb.core.frontends import frontend
+            language = self._frontends[name] = frontend(name).session(self)
+        return language
+
+    def another(self) -> Session:
+        """A new session with the same role, settings and search path."""
+        session = type(self)(self._database, self.name)
+        session.take_identity(self)
+        return session
+
+    def note_role(self) -> None:
+        super().note_role()
+        self._choose_executor()
+
+    def _choose_executor(self) -> None:
+        """Only the admin's plans run as they are."""
+        if self.role is Role.ADMIN:
+            self.executor = self._unguarded
+        else:
+            self.executor = self._guarded = self._guarded or _access("executor").GuardedExecutor(self._unguarded)
+
+    def _configuration(self) -> statement_context.Configuration:
+        return self.configuration or SettingsOnDemand(self)
+
+    def guard(self, rows: RowTransaction) -> RowTransaction:
+        """The rows as the session's role may use them (core/access/rows.py)."""
+        if self.limits(rows.catalog) is None:
+            return rows
+        guarded: RowTransaction = _access("rows").GuardedRows(self, rows.unguarded)
+        return guarded
+
+    @property
+    def rows(self) -> RowTransaction | None:
+        """The rows of the open transaction, if there is one, as the session's role may use them."""
+        return None if self.all_rows is None else self.guard(self.all_rows)
+
+    def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
+        """The statement as it runs for the session's role; None: as it is. InsufficientPrivilege."""
+        prepared: Any = self.executor.prepared
+        guarded: Guarded[S] | None = None if self.role is Role.ADMIN else prepared.guarded(statement, catalog)
+        return guarded
+
+    def query_unguarded(self, rows: RowTransaction, query: plan.Query, parameters: Sequence[Any]
+                        ) -> list[tuple[Any, ...]]:
+        """The rows of a query that has passed the guard."""
+        return self._unguarded.rows_of(query, rows.unguarded, parameters)
+
+    def changes(self, tables: Iterable[int | str] | None = None, since: int | None = None,
+                timeout_s: float | None = None, *, has_definitions: bool = False) -> ChangeStream:
+        """Database.changes() with the rows and columns that the session's role may read. Tables are given by name or
+        id. InsufficientPrivilege."""
+        ids = None if tables is None else [table if isinstance(table, int) else self.engine.table_ids([table])[0]
+                                           for table in tables]
+        if self.role is Role.ADMIN:
+            from phantomdb.core.query.live import hub as live
+            return live.ChangeStream(self.engine.live, ids, since, timeout_s, has_definitions=has_definitions)
+        stream: ChangeStream = _access("changes").GuardedChanges(self.another(), ids, since, timeout_s,
+                                                                 has_definitions)
+        return stream
+
+    def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T:
+        """Calls `function`, whose statements run inside the running one, in the transaction of `rows`. They cannot end
+        it, and their errors do not fail it. StatementTooComplex: routines are nested too deeply."""
+        if self.depth >= MAX_DEPTH:
+            raise StatementTooComplex(f"stack depth limit exceeded: triggers and functions may be nested {MAX_DEPTH} "
+                                      "deep")
+        rows = rows.unguarded
+        before = self._transaction, self.all_rows, self._owns_transaction, self.is_enclosed, self.is_read_only
+        if self._transaction is None and self.settings.get("default_transaction_read_only") == "on":
+            self.is_read_only = True
+        self._transaction, self.all_rows, self._owns_transaction = rows.transaction, rows, False
+        self.is_enclosed = self.is_enclosed or is_enclosed
+        self.depth += 1
+        try:
+            return function()
+        finally:
+            self.depth -= 1
+            self._transaction, self.all_rows, self._owns_transaction, self.is_enclosed, self.is_read_only = before
+
+    def run_routine(self, function: Callable[[], T]) -> T:
+        """Runs DO or CALL: one statement, whose own statements see what is committed when each begins."""
+        return self.run(lambda rows: self.nested(rows, function, is_enclosed=False), writes=False, uses_rows=False)
+
+    def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
+        return self.guard(self._all_rows_of(transaction))
+
+    # ---------------------------------------------------------------- transactions
+
+    def begin(self, isolation: Isolation | None = None, *, read_only: bool | None = None) -> None:
+        if self._transaction is not None:
+            raise InvalidTransactionState("there is already a transaction in progress")
+        if self.commits is not None:
+            self.commits.begin()
+        self._start(KeyTransaction(self._database.store, None, isolation or self.default_isolation))
+        if read_only is None:
+            read_only = self.settings.get("default_transaction_read_only") == "on"
+        self.is_read_only = read_only
+
+    def set_isolation(self, isolation: Isolation) -> None:
+        """Sets the level of the open transaction, which must not have read or written yet. InvalidTransactionState."""
+        transaction, _ = self._require()
+        if transaction.isolation == isolation:
+            return
+        if not self._owns_transaction or self._savepoints or transaction.core.write_count or (
+                not transaction.core.refresh()):
+            raise InvalidTransactionState("the isolation level must be set before the first query of the transaction")
+        transaction.rollback()
+        self._start(KeyTransaction(self._database.store, None, isolation))
+
+    def join(self, transaction: KeyTransaction) -> None:
+        """Joins an open transaction of the program. Its owner commits it, not this session."""
+        if self._transaction is not None:
+            raise InvalidTransactionState("there is already a transaction in progress")
+        self._start(transaction)
+        self._owns_transaction = False
+
+    def check_deferred(self) -> None:
+        """Checks deferred constraints before a joined transaction commits. IntegrityViolation."""
+        self.backend.require_alive()
+        if self.all_rows is not None:
+            self._check_deferred(self.all_rows)
+            if self._temporary.are_used:                     # this session ends with the transaction
+                self._drop_temporary(self.all_rows)
+
+    def leave(self) -> list[BuildIndex]:
+        """Ends this session after its joined transaction has ended. Returns the indexes to build() after a commit."""
+        later = list(self._later)
+        self._end()
+        self.release_locks()
+        return later
+
+    def commit(self) -> None:
+        """Commits; a failed transaction is rolled back instead, as in PostgreSQL. InvalidTransactionState: none is
+        open."""
+        transaction, rows = self._require()
+        if not self._owns_transaction:
+            raise InvalidTransactionState("this transaction is committed by the program that opened it")
+        if self.is_failed:
+            self.rollback()
+            return
+        later, self._later = self._later, []
+        is_committed = False
+        try:
+            if self.backend.is_terminated:
+                self.backend.require_alive()
+            self._check_deferred(rows)
+            if self._temporary.at_commit and transaction.core.write_count:
+                self._end_temporary(rows)
+            if self.commits is not None:
+                self.commits.take(transaction, is_all=False)
+            transaction.commit()
+            is_committed = True
+        except BaseException as error:
+            transaction.rollback()
+            self.backend.note_failure(self, "sql", "COMMIT", code_of(error))
+            raise
+        finally:
+            self._end(is_committed)
+        if later:
+            self.build(later)
+
+    def rollback(self) -> None:
+        """Undoes everything since begin(); without a transaction it does nothing."""
+        if self._transaction is not None:
+            if not self._owns_transaction:
+                raise InvalidTransactionState("this transaction is rolled back by the program that opened it")
+            self._transaction.rollback()
+            self._end()
+
+    def _end_cursors(self, is_committed: bool) -> None:
+        self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
+
+    def savepoint(self, name: str) -> None:
+        self._savepoints.append(self.mark(name))
+
+    def mark(self, name: str = "") -> Savepoint:
+        """For return_to(). Without a name it belongs to the program, and no statement can release it."""
+        transaction, rows = self._require()
+        if self.is_failed:
+            raise TransactionAborted
+        settings = None if self._settings_before is None else (self._state(), self._settings_after)
+        return Savepoint(name, len(self._savepoints) + bool(name), transaction.core.mark(), transaction.mark_locks(),
+                         rows.catalog, settings, dict(self.cursors), rows.constraint_modes)
+
+    def release(self, name: str) -> None:
+        """Forgets a savepoint and those after it, and keeps their changes."""
+        del self._savepoints[self._find_savepoint(name):]
+
+    def rollback_to(self, name: str) -> None:
+        """Undoes what was done since the savepoint, which stays."""
+        self.return_to(self._savepoints[self._find_savepoint(name)])
+
+    def return_to(self, savepoint: Savepoint, written: int | None = None) -> None:
+        """Undoes the writes, locks, definitions, settings, cursors and savepoints since mark(). `written`: an
+        earlier mark in the writes, from before this session joined."""
+        transaction, rows = self._require()
+        del self._savepoints[savepoint.depth:]
+        transaction.core.rollback_to(savepoint.mark if written is None else written)
+        transaction.release_since(savepoint.locks)
+        rows.constraint_modes = savepoint.constraint_modes
+        self._set_catalog(rows, self._renewed(rows, savepoint.catalog))
+        if self._settings_before is not None:
+            now, self._settings_after = savepoint.settings or (self._settings_before, None)
+            self._set_state(now)
+        self.cursors = {key: cursor for key, cursor in self.cursors.items() if savepoint.cursors.get(key) is cursor}
+        self.is_failed = False
+
+    def _find_savepoint(self, name: str) -> int:
+        self._require()
+        for position in range(len(self._savepoints) - 1, -1, -1):
+            if self._savepoints[position].name == name:
+                return position
+        raise InvalidSavepoint(f'savepoint "{name}" does not exist')
+
+    # ---------------------------------------------------------------- statements
+
+    @contextmanager
+    def failing(self) -> Iterator[None]:
+        """Wraps the work before a statement runs, so that an error in it fails the open transaction as well."""
+        if self.is_failed:
+            raise TransactionAborted
+        try:
+            yield
+        except BaseException:
+            self.is_failed = self._transaction is not None and self._owns_transaction
+            raise
+
+    def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True, uses_rows: bool = True) -> T:
+        """Calls `function` with the rows of the open transaction, or of a new one that is then committed. `uses_rows`
+        False: only the routines that it calls read or write any."""
+        if writes and not self.may_write:
+            self.require_writing("change rows")
+        if self.role is not Role.ADMIN:
+            function = partial(self._run_guarded, function)
+        if self.depth:                                       # the timeout is that of the outermost statement
+            return self._run_inside(function, writes, uses_rows)
+        before, self.cancellation = self.cancellation, Cancellation(self.statement_timeout_s, self.within)
+        check, thread.check = thread.check, self.cancellation.check
+        try:
+            self.cancellation.check()
+            if self._transaction is not None:
+                return self._run_inside(function, writes, uses_rows)
+            return self._run_alone(function, writes)
+        finally:
+            thread.check = check
+            self.cancellation.left()
+            self.cancellation = before
+            if self._transaction is None:
+                self.release_locks(are_local=True)
+
+    def _run_guarded(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
+        try:
+            return function(self.guard(rows))
+        except QueryError as error:
+            self._hide_values(error, rows)
+            raise
+
+    def _hide_values(self, error: QueryError, rows: RowTransaction) -> None:
+        if error.detail and (rights := self.limits(rows.catalog)) is not None:
+            _access("rows").hide_values(error, rights, rows.catalog)
+
+    def _run_deferred(self, rows: RowTransaction) -> None:
+        try:
+            rows.check_deferred()
+        except QueryError as error:
+            self._hide_values(error, rows)
+            raise
+
+    def _run_inside(self, function: Callable[[RowTransaction], T], writes: bool, uses_rows: bool) -> T:
+        transaction, rows = self._require()
+        if self.is_failed:
+            raise TransactionAborted
+        if writes and self.is_read_only:
+            raise ReadOnlyTransaction
+        self.renew(rows)
+        mark, catalog = transaction.core.mark(), rows.catalog
+        try:
+            if transaction.settles and uses_rows and not self.is_enclosed:
+                return self._run_settled(function, transaction, rows)
+            with self.context(rows):
+                return function(rows)
+        except BaseException as error:
+            self.is_failed = self._owns_transaction and not isinstance(error, (StalePlan, FieldMismatch))
+            if transaction.is_open:
+                transaction.core.rollback_to(mark)
+                self._set_catalog(rows, self._renewed(rows, catalog))
+                if self.is_failed and not self._savepoints:      # no savepoint to return to: release its locks now
+                    transaction.rollback()
+                else:
+                    transaction.leave_turn()
+            raise
+
+    def _run_settled(self, function: Callable[[RowTransaction], T], transaction: KeyTransaction, rows: RowTransaction
+                     ) -> T:
+        """Runs a statement at "read committed": repeats it on a newer snapshot until nothing it read has changed."""
+        mark, catalog = transaction.core.mark(), rows.catalog
+        build_count, notice_count, repeats = len(self._later), len(self.notices), 0
+        self._locks_inside.clear()
+        while True:
+            self.is_enclosed, self._is_behind_lock = True, False
+            try:
+                with self.context(rows):
+                    result = function(rows)
+            except QueryError:
+                if not self._is_behind_lock or repeats == MAX_REPEATS:
+                    raise
+            finally:
+                self.is_enclosed = False
+            if self._is_behind_lock and repeats < MAX_REPEATS:
+                repeats += 1
+            elif not self.may_write or transaction.settle(timeout_s=self.lock_timeout_s):    # a reader locks nothing
+                return result
+            transaction.core.rollback_to(mark)
+            self._set_catalog(rows, self._renewed(rows, catalog))
+            del self._later[build_count:], self.notices[notice_count:]
+            transaction.core.renew()
+            self.renew(rows)
+            if self.cancellation is not None:
+                self.cancellation.check()
+
+    def _check_deferred(self, rows: RowTransaction) -> None:
+        """IntegrityViolation."""
+        if not self._temporary.are_used and rows.skips_last_statement():
+            return
+        if rows.transaction.settles:
+            self.renew(rows)
+            self._run_settled(self._run_deferred, rows.transaction, rows)
+        else:
+            self._run_deferred(rows)
+
+    def _run_alone(self, function: Callable[[RowTransaction], T], writes: bool) -> T:
+        if writes and self.settings.get("default_transaction_read_only") == "on":
+            raise ReadOnlyTransaction
+        if self.commits is not None:
+            self.commits.begin()
+        tries, notice_count = Tries(RETRY_TIMEOUT_S, self.lock_timeout_s), len(self.notices)
+        holds, self.has_row_work = self.is_repeated and self.has_row_work, False
+        while True:
+            # A single statement that is retried after each conflict satisfies "read committed" at either level.
+            transaction = KeyTransaction(self._database.store, None, (
+                "serializable" if holds or self.default_isolation == "serializable" else "snapshot"))
+            rows, transaction.holder.pid = self._all_rows_of(transaction), self.backend.number
+            self._later.clear()
+            self._is_alone = self.is_enclosed = True
+            is_committed = False
+            try:
+                if holds:
+                    result = self._run_holding(partial(self._run_whole, function, writes), rows)
+                else:
+                    with self.context(rows):
+                        result = self._run_whole(function, writes, rows)
+                is_deferred = self.commits is not None and self.commits.take(
+                    transaction, is_all=not (self._later or self._temporary.are_used))
+                if not is_deferred:
+                    transaction.commit()
+                is_committed = True
+            except RetryableConflict as conflict:
+                transaction.rollback()
+                tries.wait(conflict, transaction)
+                del self.notices[notice_count:]
+                holds = self.has_row_work
+                continue
+            except BaseException:
+                transaction.rollback()
+                raise
+            finally:
+                self._is_alone = self.is_enclosed = False
+                if self._settings_before is not None:
+                    self._end_settings(is_committed)
+                if self.cursors:
+                    self._end_cursors(is_committed)
+            if not is_deferred:
+                self._keep_temporary(rows.catalog)
+                later, self._later = self._later, []
+                self.build(later)
+            return result
+
+    def _run_whole(self, function: Callable[[RowTransaction], T], writes: bool, rows: RowTransaction) -> T:
+        result = function(rows)
+        self._run_deferred(rows)
+        if self._temporary.at_commit and (writes or rows.transaction.core.write_count):
+            self._end_temporary(rows)
+        return result
+
+    def _run_holding(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
+        """A definition reads whole tables, so under steady writes it succeeds only if the writers wait."""
+        rows.transaction._begin_holding()
+        rows.transaction.holder.age = 0                      # a deadlock then ends the writer, who has less to repeat
+        self._stored_version = rows.catalog.stored_version
+        return self._run_settled(function, rows.transaction, rows)
+
+    def context(self, rows: RowTransaction) -> AbstractContextManager[None]:
+        """now(), current_user and the like, for the duration of a statement."""
+        rows = rows.unguarded
+        return statement_context.use(statement_context.StatementContext(
+            now=rows.now, timezone=self.settings.get("timezone", "UTC"), user=self.user, database=self.name,
+            session_user=self.session_user, role=self.role,
+            search_path=self.search_path, configuration=self._configuration(), sequences=SessionSequences(self, rows),
+            locks=SessionLocks(self, rows), routines=SessionRoutines(ref(self), rows), catalog=rows.catalog,
+            cancellation=self.cancellation, measure=self.engine.figures.size_of, caller=(self, rows),
+            process_id=self.backend.number))
+
+    def execute(self, statement: plan.Statement, parameters: Sequence[Any] = (), tag: str = "",
+                used: Iterable[int] = (), version: int | None = None) -> Result:
+        """Runs a bound statement. `used` are the relations it names: the commit fails if the definition of one has
+        changed, unless the statement only reads, in a transaction of its own. StalePlan: the catalog is not at
+        `version`. FieldMismatch: a plan.Field has another type; the error's `label` is its path. After either error
+        nothing was done, and the statement may be planned again."""
+        if (first := self._run_first(statement, parameters)) is not None:
+            return first
+        writes = not isinstance(statement, plan.Query)
+
+        def work(rows: RowTransaction) -> Result:
+            _require_version(rows, version)
+            result = self.executor.execute(statement, rows, parameters, tag)
+            if writes or self.in_transaction:                # afterwards: FOR UPDATE must be the first to read
+                rows.fence_all(used, writes=writes)
+            return result
+
+        return self.run(work, writes=writes, uses_rows=self._uses_rows(statement))
+
+    def _uses_rows(self, statement: plan.Statement) -> bool:
+        """False for SELECT f(1) at "read committed": the function's statements may then each have a new snapshot."""
+        transaction = self._transaction
+        return not (transaction is not None and transaction.settles and isinstance(statement, plan.Query)
+                    and facts(statement.plan).traits & WRITES
+                    and not any(isinstance(part, plan.Scan) for part in walk(statement.plan)))
+
+    def _run_first(self, statement: plan.Statement, parameters: Sequence[Any]) -> Result | None:
+        """Runs a statement for the first time by its fast path (fast/statements.py); frontends make the later runs.
+        None: use the general path."""
+        fast = self.executor.prepared.first(statement)
+        if fast is None or self.only_executor is not None or self.executor.profiles is not None or not (
+                fast.is_exact or not parameters):
+            return None
+        return fast.run(self, parameters)
+
+    def stream(self, query: plan.Query, parameters: Sequence[Any], use: Callable[[RowStream], T],
+               version: int | None = None) -> T:
+        """Calls `use` with the rows of a bound query while its transaction is open. The rows are computed on demand, so
+        they need not fit into memory. StalePlan as for execute()."""
+        def work(rows: RowTransaction) -> T:
+            _require_version(rows, version)
+            return self.executor.stream(query, rows, parameters, use)
+
+        return self.run(work, writes=False, uses_rows=self._uses_rows(query))
+
+    def execute_many(self, statement: plan.Change | plan.Steps, parameters: Sequence[Sequence[Any]],
+                     version: int | None = None) -> int:
+        """Runs a bound change for each row of parameters, atomically, and returns the number of changed rows. StalePlan
+        as for execute()."""
+        def work(rows: RowTransaction) -> int:
+            _require_version(rows, version)
+            return self.executor.execute_many(statement, rows, parameters)
+
+        return self.run(work)
+
+    def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
+        """The rows of "sessions", "locks" or "statements" that the session's role may see."""
+        from phantomdb.core.activity.views import Viewer
+        viewer = Viewer(self, catalog)
+        return {"sessions": viewer.activity, "locks": viewer.locks, "statements": viewer.statements}[name]()
+
+    def interrupt(self) -> None:
+        """Ends the running statement with StatementCancelled at its next check. Any thread may call this. A statement
+        that is a single read or write (fast/statements.py) runs to its end."""
+        if (running := self.cancellation) is not None:
+            running.cancel()
+
+    # ---------------------------------------------------------------- definitions
+
+    def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
+        """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
+        are validated at every isolation level. InsufficientPrivilege: the session's role is below `least`, and the
+        change affects more than its temporary objects."""
+        _ = self.engine.upkeep                               # upkeep starts with the first definition
+        rows = rows.unguarded
+        if isinstance(self.role, str):                       # not even temporary ones
+            self.require(Role.WRITER, "change definitions")
+        change = apply(rows.catalog)
+        database = change.catalog.database(self.name)
+        if database is not None and database.default_grants:
+            change = change._replace(catalog=_access("grants").with_defaults_applied(rows.catalog, change.catalog))
+        if change.work:
+            return self._define_with_work(rows, change, least)
+        self._set_catalog(rows, change.catalog, least)
+        return change
+
+    def _define_with_work(self, rows: RowTransaction, change: Change, least: Role) -> Change:
+        from phantomdb.core.catalog.keys import id_range
+        from phantomdb.core.catalog.work import EndAtCommit
+        from phantomdb.core.tables import work as row_work
+        from phantomdb.core.tables.rows import cover_validated
+        self.has_row_work = True
+        if rows.transaction.isolation != "serializable":
+            for table in {item.table for item in change.work if hasattr(item, "table")}:
+                cover_validated(rows.space, *id_range(table))
+        own = {item.id for item in self._temporary.inside(change.catalog)}
+        change, later = row_work.put_off_builds(rows, change, own)
+        self._set_catalog(rows, change.catalog, least)
+        after = row_work.execute(rows, change.work)
+        if after is not change.catalog:
+            rows.catalog = change.catalog                    # execute() has set a catalog that is not saved yet
+            self._set_catalog(rows, after)
+        self._later += later
+        for item in change.work:
+            if isinstance(item, EndAtCommit):
+                self._temporary.at_commit[item.table] = item.is_dropped
+        return change
+
+    def _set_catalog(self, rows: RowTransaction, catalog: Catalog, least: Role = Role.READER) -> None:
+        """Sets the catalog that the transaction sees, and saves it unless the store has it, as after a rollback to a
+        savepoint. InsufficientPrivilege: it must be saved, and the session's role is below `least`."""
+        if catalog.version == rows.catalog.version:
+            return
+        if (unsaved := self.unsaved(rows, catalog)) is not None:
+            self.require(least, "change definitions")
+            self.engine.tables.catalogs.change(rows.transaction, unsaved)
+            if self.backend.statement is not None:
+                self.backend.statement.changes_definitions = True
+        if self._temporary.are_used or self._temporary.schema(catalog) is not None:
+            mark(rows, self._temporary.inside(rows.catalog), self._temporary.inside(catalog))
+            self._temporary.are_used = True
+            self.search_path = self._search_path
+        rows.catalog = catalog
+
+    # ---------------------------------------------------------------- temporary objects
+
+    def discard_temporary(self) -> None:
+        """Drops all temporary tables, views, sequences and functions."""
+        if self._temporary.are_used:
+            self.run(self._drop_temporary, writes=False)     # a transaction that only reads may do it, too
+
+    def _keep_temporary(self, catalog: Catalog) -> None:
+        """Keeps the temporary objects of `catalog`, whose transaction has committed."""
+        if self._temporary.are_used and self._temporary.keep(catalog):
+            self.note_scope()                                # names may resolve differently now
+
+    def _drop_temporary(self, rows: RowTransaction) -> None:
+        self._drop(rows, [item.id for item in self._temporary.inside(rows.catalog)[1:]])
+
+    def _drop(self, rows: RowTransaction, ids: Sequence[int]) -> None:
+        from phantomdb.core.catalog.functions import drop_temporary
+        if ids:
+            self.define(rows, lambda catalog: drop_temporary(catalog, ids))
+
+    def _end_temporary(self, rows: RowTransaction) -> None:
+        """Applies the ON COMMIT clauses of temporary tables."""
+        rows = rows.unguarded
+        for number, is_dropped in self._temporary.at_commit.items():
+            if rows.catalog.get(number) is None:             # dropped, or never committed
+                continue
+            if is_dropped:
+                self._drop(rows, [number])
+            else:
+                rows.clear(rows.layout(number))
+
+    def build(self, builds: Sequence[BuildIndex]) -> None:
+        """Completes indexes whose definition is committed."""
+        for item in builds:
+            self.engine.upkeep.build(item)
+
+    def close(self) -> None:
+        """Rolls back the open transaction, releases advisory locks and drops temporary objects."""
+        if self._transaction is not None and self._owns_transaction:
+            self.rollback()
+        self.release_locks()
+        with suppress(PhantomError):                         # on failure, the next open drops them
+            self.discard_temporary()
+        self.backend.close()
+
+
+@cache
+def _access(module: str) -> ModuleType:
+    """A module of core/access, which a program that is the admin never loads."""
+    return import_module(f"phantomdb.core.access.{module}")
+
+
+def _require_version(rows: RowTransaction, version: int | None) -> None:
+    if version is not None and rows.catalog.version != version:
+        raise StalePlan

@@ -1,0 +1,429 @@
+"""The state of a session that statements use: its user, its settings, its open transaction."""
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Literal, Protocol
+
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core._ext.rows.session_fields import SessionFields
+from phantomdb.core.activity.advisory_locks import AdvisoryHolder
+from phantomdb.core.activity.backends import Backend, Backends
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
+from phantomdb.core.context import Configuration, StatementContext
+from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidParameterValue, InvalidTransactionState
+from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role
+from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation, KeyTransaction
+from phantomdb.core.tables.temporary import TemporaryObjects
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core.access.rights import Rights
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.query.planning.known_fields import KnownFields
+    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.core.tables.rows import RowTransaction
+
+ExecutorName = Literal["row", "vector"]
+
+
+class Commits(Protocol):
+    """Commit hooks for a server, which stores its answer to a call in that call's transaction."""
+
+    def begin(self) -> None:
+        """Called when a transaction begins; commits one that was deferred. RetryableConflict."""
+
+    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
+        """Called before a commit. True: the commit is deferred, and the caller continues as if it were done. `is_all`:
+        no later work depends on the commit."""
+
+
+class OpenDatabase(Protocol):
+    """The database of a session. It stays open as long as the session lives."""
+
+    @property
+    def queries(self) -> QueryEngine: ...
+    @property
+    def store(self) -> LocalStore: ...
+
+
+class Cursor(Protocol):
+    """Rows of a query that a frontend returns in batches."""
+
+    def outlives(self, is_committed: bool) -> bool:
+        """Whether the cursor survives the end of the transaction."""
+
+
+@dataclass(frozen=True, slots=True)
+class SessionSettings:
+    """A snapshot of the settings that SET changes."""
+
+    values: dict[str, str]
+    search_path: tuple[str, ...]
+    statement_timeout_s: float | None
+    default_isolation: Isolation
+    lock_timeout_s: float
+    only_executor: ExecutorName | None
+    channels: frozenset[str]
+
+
+def require(role: AnyRole, least: Role, what: str) -> None:
+    """Raises InsufficientPrivilege if `role` is below `least`, the role needed to do `what`."""
+    if isinstance(role, str):
+        raise InsufficientPrivilege(f'permission denied: role "{role}" may not {what}')
+    if role < least:
+        raise InsufficientPrivilege(f"permission denied: a {role} may not {what}")
+
+
+def _rights_of(catalog: Catalog, role: AnyRole) -> Rights:
+    from phantomdb.core.access.rights import rights_of  # the admin's statements never need it
+    return rights_of(catalog, role)
+
+
+def _user_named(name: str) -> tuple[str, AnyRole]:
+    return name, Role.ADMIN if name == OWNER else BUILT_IN.get(name, name)
+
+
+class SessionState(SessionFields):
+    """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
+
+    def __init__(self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
+                 ) -> None:
+        self._database = database                            # keeps it open
+        self.engine = database.queries
+        self.name, self.login = name, (user, role)
+        self.session_user, self.user, self.role = user, user, role           # after SET ROLE and the like
+        self.may_write = role is not Role.READER
+        self.is_in_definer = False                           # a function with SECURITY DEFINER is running
+        self.policy_values: dict[object, tuple[object, ...]] = {}            # computed from settings: core/access
+        self.configuration = None                            # the frontend sets it
+        self.settings = {}
+        self._temporary = TemporaryObjects(name)
+        self.search_path = ("public",)
+        self.statement_timeout_s = None
+        self.default_isolation = "serializable"
+        self.lock_timeout_s = LOCK_TIMEOUT_S                 # how long FOR UPDATE and LOCK TABLE wait
+        self.only_executor = None                            # None: whichever fits
+        self.is_read_only = False
+        self.channels: frozenset[str] = frozenset()          # of LISTEN
+        self.backend = Backend(self, self.engine.shared(Backends))
+        self.cancellation: Cancellation | None = None        # of the statement that runs
+        self.within: Cancellation | None = None              # of the request that the statements belong to
+        self.notices: list[str] = []                         # since the frontend has last cleared them
+        # Of routines (routines.py):
+        self._make_routines = None
+        self.depth = 0                                       # how many are running, one inside another
+        self.trigger_depth: int = 0
+        self.is_enclosed = False                             # the snapshot of a running statement must not move
+        self.read_inside: set[int] | None = None             # collects the relations that they name
+        self._locks_inside: set[Hashable] = set()            # taken by enclosed ones in the tries of a statement
+        self._is_behind_lock = False                         # ... one of them after the snapshot of this try
+        self._transaction = None
+        self.all_rows = None                                 # of the open transaction, whatever the role may see
+        self._stored_version = 0                             # of the catalog in the store that it sees
+        self._is_alone = False                               # a statement runs in a transaction of its own
+        self.is_failed = False                               # a statement failed: only a rollback is possible
+        self.cursors = {}
+        self._settings_before = None                                     # at BEGIN; None: they are unchanged
+        self._settings_after: SessionSettings | None = None              # what a commit leaves, after SET LOCAL
+        self.sequence_values: dict[int, int] = {}            # last taken, by sequence; 0: of any
+        self.advisory_holder = AdvisoryHolder()
+        self.commits = None
+        self.lone_changes = None                             # created on first use (fast/statements.py)
+
+    @property
+    def search_path(self) -> tuple[str, ...]:
+        """Where names are looked up. A session with temporary tables finds these first, unless its path names them."""
+        return self._search_path
+
+    @search_path.setter
+    def search_path(self, path: tuple[str, ...]) -> None:
+        is_implied = self._temporary.are_used and TEMPORARY_SCHEMA not in path
+        self._search_path: tuple[str, ...] = (TEMPORARY_SCHEMA, *path) if is_implied else path
+        self.note_scope()
+
+    def note_scope(self) -> None:
+        """Updates `scope`: the search path, the time zone, the role, and whether policies are to be applied or refused.
+        The plan of a text depends on it and on the catalog."""
+        settings = self.settings
+        self.scope = self._search_path, settings.get("timezone", "UTC"), self.role, (
+            self.role is Role.ADMIN or settings.get("row_security") != "off")
+
+    @property
+    def visibility(self) -> Hashable:
+        """A value that is equal for two sessions if a query gives the same result in their copies from another()."""
+        return self.name, self.login, self.is_in_definer, self.search_path, tuple(sorted(self.settings.items()))
+
+    def require(self, role: Role, what: str) -> None:
+        """Raises InsufficientPrivilege unless the session has at least this role."""
+        if not self.may_write:
+            require(Role.READER, role, what)
+        if self.role is not Role.ADMIN:
+            level = self.rights.level if isinstance(self.role, str) else None
+            require(level if level is not None and level >= role else self.role, role, what)
+
+    def require_writing(self, what: str) -> None:
+        """Refuses a reader. What a role of the catalog may write is for its grants to say."""
+        if not self.may_write:
+            require(Role.READER, Role.WRITER, what)
+
+    # ---------------------------------------------------------------- the role
+
+    @property
+    def rights(self) -> Rights:
+        """What the next statement may do. InsufficientPrivilege: the role does not exist."""
+        return _rights_of(self.catalog, self.role)
+
+    def limits(self, catalog: Catalog) -> Rights | None:
+        """The rights in a catalog; None: no rule can concern the session there."""
+        if self.role is Role.ADMIN:
+            return None
+        rights: Rights = catalog.rights.get(self.role) or _rights_of(catalog, self.role)
+        return rights if rights.is_limited else None
+
+    def known_fields(self, table: Table) -> KnownFields:
+        """The fields of a table. Those found in documents tell of these, so a role gets them only if it sees all."""
+        if table.is_flexible and self.role is not Role.ADMIN and not self.rights.sees_all(table):
+            return self.engine.fields.declared(table)
+        return self.engine.fields.of(table, self.all_rows)
+
+    def require_role(self, name: str | None, setting: str) -> None:
+        """Checks a value for the setting "role" or "session_authorization"; None: its default. InvalidParameterValue:
+        there is no such role. InsufficientPrivilege: the session may not take it."""
+        if self.is_in_definer:
+            raise InsufficientPrivilege(f'cannot set parameter "{setting}" within security-definer function')
+        user, role = self.login if setting != "role" else self._authorized()
+        if name is None or name == ("none" if setting == "role" else user):
+            return
+        catalog = self.catalog
+        if name not in BUILT_IN and name != OWNER and catalog.role(name) is None:
+            raise InvalidParameterValue(f'role "{name}" does not exist')
+        from phantomdb.core.access.rights import memberships
+        if role is not Role.ADMIN and (setting != "role" or name not in memberships(catalog, str(role),
+                                                                                    only_inherited=False)):
+            raise InsufficientPrivilege(f'permission denied to set {setting.replace("_", " ")} "{name}"')
+
+    def log_in_as(self, role: AnyRole) -> None:
+        """Takes a role for good, which no statement can undo. Errors as for SET ROLE."""
+        if role != self.role:
+            self.require_role(str(role), "role")
+            self.require_writing("open sessions with another role")
+            self.login = role if isinstance(role, str) else self.user, role
+            self.note_role()
+
+    def _authorized(self) -> tuple[str, AnyRole]:
+        """The user and the role before SET ROLE."""
+        name = self.settings.get("session_authorization")
+        return self.login if name is None or name == self.login[0] else _user_named(name)
+
+    def note_role(self) -> None:
+        """Updates the user and the role from the settings."""
+        self.session_user, role = user_and_role = self._authorized()
+        if (name := self.settings.get("role", "none")) != "none":
+            user_and_role = _user_named(name)
+        self.may_write = role is not Role.READER and user_and_role[1] is not Role.READER
+        self.user, self.role = (OWNER, Role.ADMIN) if self.is_in_definer else user_and_role
+        self.policy_values = {}
+        self.note_scope()
+
+    @contextmanager
+    def as_definer(self) -> Iterator[None]:
+        """For a function with SECURITY DEFINER: the admin's rights, except that a reader still changes nothing."""
+        before, self.is_in_definer = self.is_in_definer, True
+        self.note_role()
+        try:
+            yield
+        finally:
+            self.is_in_definer = before
+            self.note_role()
+
+    def context_without_rows(self) -> StatementContext:
+        """The context for what is computed from the user, the settings and the time alone."""
+        return StatementContext(now=self.engine.tables.clock() if self.all_rows is None else self.all_rows.now,
+                                timezone=self.scope[1], user=self.user, session_user=self.session_user, role=self.role,
+                                database=self.name, search_path=self.search_path, configuration=self._configuration())
+
+    def _configuration(self) -> Configuration | None:
+        return self.configuration
+
+    def take_identity(self, other: SessionState) -> None:
+        """Makes a new session see what `other` sees."""
+        self.login, self.is_in_definer, self.settings = other.login, other.is_in_definer, dict(other.settings)
+        self._search_path, self.backend.is_user = other.search_path, other.backend.is_user
+        self.backend.protocol, self.backend.address = other.backend.protocol, other.backend.address
+        self.note_role()
+
+    # ---------------------------------------------------------------- settings
+
+    def configure(self, change: Callable[[], None], *, is_local: bool = False) -> None:
+        """Calls `change`, which changes settings of this session. A rollback undoes it. A local change is undone by a
+        commit, too, and has no effect outside a transaction."""
+        self.policy_values = {}
+        if self._transaction is None and not self._is_alone:
+            if not is_local:
+                change()
+            return
+        before = self._state()
+        change()
+        self._settings_before = self._settings_before or before
+        if is_local:
+            self._settings_after = self._settings_after or before
+        elif self._settings_after is not None:
+            now = self._state()
+            self._set_state(self._settings_after)
+            change()
+            self._settings_after = self._state()
+            self._set_state(now)
+
+    def _end_settings(self, is_committed: bool) -> None:
+        """Undoes the changes of settings that do not outlast the transaction."""
+        settings = self._settings_after if is_committed else self._settings_before
+        if settings is not None:
+            self._set_state(settings)
+        self._settings_before = self._settings_after = None
+
+    def _state(self) -> SessionSettings:
+        return SessionSettings(dict(self.settings), self.search_path, self.statement_timeout_s, self.default_isolation,
+                               self.lock_timeout_s, self.only_executor, self.channels)
+
+    def _set_state(self, state: SessionSettings) -> None:
+        self.settings = dict(state.values)
+        self.search_path, self.statement_timeout_s = state.search_path, state.statement_timeout_s
+        self.default_isolation, self.only_executor = state.default_isolation, state.only_executor
+        self.lock_timeout_s, self.channels = state.lock_timeout_s, state.channels
+        self.note_role()
+
+    # ---------------------------------------------------------------- the transaction
+
+    @property
+    def holds_state(self) -> bool:
+        """Whether the session has temporary objects, advisory locks or cursors, so that a new one cannot replace it."""
+        return bool(self.cursors or self._temporary.are_used or self.advisory_holder.holds_any)
+
+    @property
+    def commit_leaves_state(self) -> bool:
+        """Whether the open transaction may leave temporary objects, cursors or changed settings when it commits."""
+        if self.cursors or self._temporary.are_used:
+            return True
+        before, after = self._settings_before, self._settings_after
+        return before is not None and before.values != (self.settings if after is None else after.values)
+
+    @property
+    def ends_at_once(self) -> bool:
+        """Whether a transaction is open whose end changes nothing else in the session, and needs no other node."""
+        rows = self.all_rows
+        return rows is not None and self._settings_before is None and rows._pending is None and not (
+            self.is_failed or self.cursors or self._temporary.are_used or self.commits or self.backend.listener
+            or self.backend.is_terminated or rows.transaction._changes_catalog or rows.transaction.core.routed)
+
+    @property
+    def in_transaction(self) -> bool:
+        """Whether begin() was called and neither commit() nor rollback() yet."""
+        return self._transaction is not None
+
+    @property
+    def isolation(self) -> Isolation:
+        """The level of the open transaction, or else the default."""
+        return self.default_isolation if self._transaction is None else self._transaction.isolation
+
+    def probe(self) -> KeyTransaction:
+        """A separate transaction that sees what is committed by now. The caller must roll it back."""
+        if self.commits is not None:
+            self.commits.begin()
+        return KeyTransaction(self._database.store, None, "snapshot")
+
+    def release_locks(self, *, are_local: bool | None = None) -> None:
+        """Releases the advisory locks taken for the transaction, or those for the session; None: both."""
+        if (locks := self.advisory_holder.locks) is not None:
+            locks.release_all(self.advisory_holder.number, are_local=are_local)
+
+    def abandon(self) -> None:
+        """Undoes the open transaction and releases all locks. Whoever began the transaction learns of it from the next
+        statement or the commit, so that nothing meant for it runs outside."""
+        if self._transaction is not None:
+            self._transaction.rollback()
+        self.release_locks()
+
+    def note_lock(self, rows: RowTransaction, key: Hashable) -> None:
+        """Called when a statement has taken a lock for its transaction. At "read committed" an enclosed routine must
+        then see what the previous holder has committed, which its snapshot may lack."""
+        if not (self.depth and self.is_enclosed):
+            return
+        transaction = rows.transaction
+        if not transaction.settles:
+            if self._is_alone and self.default_isolation == "read committed":
+                transaction.core.track_reads(True)           # the statement runs again if they have changed
+        elif key not in self._locks_inside:
+            self._locks_inside.add(key)
+            self._is_behind_lock |= transaction.snapshot_timestamp < self.engine.store.now()
+
+    def _require(self) -> tuple[KeyTransaction, RowTransaction]:
+        if self._transaction is None or self.all_rows is None:
+            raise InvalidTransactionState("there is no transaction in progress")
+        return self._transaction, self.all_rows
+
+    # ---------------------------------------------------------------- what it sees
+
+    @property
+    def catalog(self) -> Catalog:
+        """The catalog that the next statement sees."""
+        if self.all_rows is not None:
+            if self.cancellation is None and self.all_rows.transaction.is_open:          # no statement is running
+                self.renew(self.all_rows)
+            return self.all_rows.catalog
+        return self._temporary.seen_with(self.permanent_catalog())
+
+    def permanent_catalog(self, rows: RowTransaction | None = None) -> Catalog:
+        """The catalog of `rows` or of the next statement, without temporary objects, for caches that sessions share."""
+        rows = rows or self.all_rows
+        if rows is not None:
+            return self.engine.tables.catalogs.at(rows.transaction) if self._temporary.are_used else rows.catalog
+        transaction = self.probe()
+        try:
+            return self.engine.tables.catalogs.at(transaction)
+        finally:
+            transaction.rollback()
+
+    def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
+        """The rows as the transaction sees them. A Session gives those that its role may use."""
+        return self._all_rows_of(transaction)
+
+    def renew(self, rows: RowTransaction) -> None:
+        """Called before a statement: at "read committed" it moves the snapshot to the newest commit."""
+        if rows.transaction.settles and not self.is_enclosed:
+            if rows.transaction.is_holding and rows.transaction.core.settle():       # what was read without a statement
+                raise RetryableConflict
+            rows.transaction.core.renew()
+            rows.fenced.clear()                              # each statement validates its own definitions
+            rows.catalog = self._renewed(rows, rows.catalog)
+
+    def _renewed(self, rows: RowTransaction, catalog: Catalog) -> Catalog:
+        """This transaction's `catalog`, with the changes that others have committed since it was read."""
+        if not rows.transaction.settles or self.is_enclosed:
+            return catalog
+        stored = self.engine.tables.catalogs.at(rows.transaction)
+        if stored.version == self._stored_version == catalog.stored_version:
+            return catalog
+        self._stored_version = stored.version
+        return self._temporary.moved(catalog, stored)
+
+    def unsaved(self, rows: RowTransaction, catalog: Catalog) -> Catalog | None:
+        """The part of `catalog` that must be saved; None: the store, as the transaction sees it, has it all."""
+        stored, permanent = self.engine.tables.catalogs.at(rows.transaction), self._temporary.without(catalog)
+        is_saved = permanent.version == stored.version or (
+            permanent is not catalog and not any(permanent.objects.differences(stored.objects)))
+        return None if is_saved else permanent
+
+    def refresh(self, rows: RowTransaction) -> bool:
+        """Moves the snapshot to now if nothing has been read yet, and returns whether it did. RetryableConflict: the
+        catalog has changed since the statement was bound. At "read committed" the statement is run again instead."""
+        if rows.transaction.settles:
+            return False
+        moved = rows.transaction.refresh()
+        if moved and self.unsaved(rows, rows.catalog) is not None:
+            raise RetryableConflict("a definition has changed; run the transaction again")
+        return moved

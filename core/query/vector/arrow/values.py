@@ -1,0 +1,168 @@
+"""Converts between Arrow columns and our Python values, for the functions of ours that DuckDB calls.
+
+In Arrow a uuid is text, a document is encoded by _ext/values/document, an interval is months, days and nanoseconds, and
+a timestamp is microseconds of UTC. pyarrow is imported on first use.
+"""
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable, Sequence
+from decimal import Decimal
+from typing import Any
+from uuid import UUID
+
+from phantomdb.core._ext.values import document
+from phantomdb.core.errors.statements import DatetimeOutOfRange, NumericTooWide
+from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE
+from phantomdb.core.values import JSON_NULL, Interval, JsonNull, Kind, Type
+from phantomdb.core.values.numbers import read_plain, round_half_away
+
+Convert = Callable[[Any], Any]
+_NANOSECONDS_MAX = 2**63 - 1
+
+
+def arrow_type(type_: Type) -> Any:
+    """The pyarrow type of a column."""
+    import pyarrow as pa
+    match type_.kind:
+        case Kind.INT:
+            return {16: pa.int16(), 32: pa.int32(), 64: pa.int64()}[type_.bits]
+        case Kind.FLOAT:
+            return {32: pa.float32(), 64: pa.float64()}[type_.bits]
+        case Kind.DECIMAL:
+            if type_.precision is None:
+                return pa.decimal128(DECIMAL_DIGITS_MAX, FREE_SCALE)
+            scale = type_.scale or 0
+            return pa.decimal128(min(max(type_.precision, scale), DECIMAL_DIGITS_MAX), scale)
+        case Kind.ARRAY:
+            assert type_.element is not None
+            return pa.list_(arrow_type(type_.element))
+        case Kind.ROW:
+            return pa.struct([(f"f{position}", arrow_type(part)) for position, part in enumerate(type_.parts)])
+        case Kind.BOOL:
+            return pa.bool_()
+        case Kind.BYTES | Kind.JSON | Kind.ANY | Kind.OBJECT_ID:
+            return pa.binary()
+        case Kind.DATE:
+            return pa.date32()
+        case Kind.TIME:
+            return pa.time64("us")
+        case Kind.TIMESTAMP:
+            return pa.timestamp("us")
+        case Kind.TIMESTAMPTZ:
+            return pa.timestamp("us", "UTC")
+        case Kind.INTERVAL:
+            return pa.month_day_nano_interval()
+    return pa.string()
+
+
+_FINITE = frozenset({datetime.date, datetime.datetime, None.__class__})
+
+
+def have_infinite(values: Sequence[Any]) -> bool:
+    """Whether one of the dates or timestamps, or of those in lists, is infinite."""
+    classes = set(map(type, values)) - _FINITE
+    if classes == {list}:
+        return any(have_infinite(items) for items in values if items)
+    return any(hasattr(class_, "infinity") for class_ in classes)
+
+
+def _to_utc(value: datetime.datetime) -> datetime.datetime:
+    return value.astimezone(datetime.UTC)
+
+
+def _to_interval(value: Any) -> Interval:
+    return Interval(value.months, value.days, value.nanoseconds // 1000)
+
+
+def _from_interval(value: Interval) -> tuple[int, int, int]:
+    nanoseconds = value.microseconds * 1000
+    if abs(nanoseconds) > _NANOSECONDS_MAX:
+        raise DatetimeOutOfRange("an interval of more than 292 years in microseconds is for the row executor")
+    return value.months, value.days, nanoseconds
+
+
+def item_decoder(type_: Type, numerics_are_texts: bool) -> Convert | None:
+    """None: pyarrow's value needs no conversion."""
+    if type_.kind is Kind.ARRAY:
+        assert type_.element is not None
+        inner = item_decoder(type_.element, numerics_are_texts)
+        return None if inner is None else lambda items: [None if item is None else inner(item) for item in items]
+    if type_.kind is Kind.DECIMAL and type_.precision is None and numerics_are_texts:
+        return read_plain                                    # drops the trailing zeros of DuckDB's fixed scale
+    return _DECODERS.get(type_.kind)
+
+
+def read_document(data: bytes) -> Any:
+    """A top-level None becomes JSON's null."""
+    value = document.decode(data)
+    return JSON_NULL if value is None else value
+
+
+def write_document(value: Any) -> bytes:
+    return document.encode(None if isinstance(value, JsonNull) else value)
+
+
+def read_object_id(data: bytes) -> Any:
+    return document.decode(bytes((Kind.OBJECT_ID,)) + data)
+
+
+def write_object_id(value: Any) -> bytes:
+    return document.encode(value)[1:]
+
+
+_DECODERS: dict[Kind, Convert] = {Kind.UUID: UUID, Kind.JSON: read_document, Kind.ANY: read_document,
+                                  Kind.INTERVAL: _to_interval, Kind.TIMESTAMPTZ: _to_utc,
+                                  Kind.OBJECT_ID: read_object_id}
+_ENCODERS: dict[Kind, Convert] = {Kind.UUID: str, Kind.JSON: write_document, Kind.ANY: write_document,
+                                  Kind.INTERVAL: _from_interval, Kind.OBJECT_ID: write_object_id}
+
+
+def decoder(type_: Type, *, numerics_are_texts: bool = False) -> Callable[[Any], list[Any]]:
+    """A function from a column to its values. `numerics_are_texts`: numerics without a precision arrive as text."""
+    convert = item_decoder(type_, numerics_are_texts)
+
+    def decode(column: Any) -> list[Any]:
+        try:
+            values: list[Any] = column.to_pylist()
+        except (ValueError, OverflowError):                  # a year that Python's datetime does not have
+            raise DatetimeOutOfRange("timestamp out of range") from None
+        return values if convert is None else [None if value is None else convert(value) for value in values]
+    return decode
+
+
+def encoder(type_: Type) -> Convert | None:
+    """From a value that is not None to what pyarrow takes; None: the value itself."""
+    if type_.kind is Kind.ARRAY:
+        assert type_.element is not None
+        inner = encoder(type_.element)
+        return None if inner is None else lambda items: [None if item is None else inner(item) for item in items]
+    return _rescaled(type_) if type_.kind is Kind.DECIMAL else _ENCODERS.get(type_.kind)
+
+
+def _rescaled(type_: Type) -> Convert:
+    """Rounds to the column's scale. pyarrow turns a decimal with many more digits than its type into 0, and inside
+    lists accepts only the exact scale."""
+    if type_.precision is None:
+        return exact_decimal(FREE_SCALE)
+    scale = arrow_type(type_).scale
+
+    def rescale(value: Decimal) -> Decimal:
+        if not value.is_finite():
+            raise NumericTooWide("NaN is not supported by this query; numeric values must be finite")
+        return round_half_away(value, scale)
+    return rescale
+
+
+def exact_decimal(scale: int) -> Convert:
+    """Rescales to `scale` digits after the point, of 38 in all. NumericTooWide: the value needs more."""
+    whole = DECIMAL_DIGITS_MAX - scale
+    limit = Decimal(10) ** whole
+
+    def exact(value: Decimal) -> Decimal:
+        rounded = round_half_away(value, scale)
+        if rounded != value or abs(rounded) >= limit:
+            raise NumericTooWide(f"a numeric has more than the {scale} digits after the point, or than the {whole} "
+                                 "before it, that this query has room for")
+        return rounded
+    return exact

@@ -1,0 +1,480 @@
+"""Expressions of the plan as SQL text for DuckDB.
+
+core/query/vector/functions.py prints functions and casts. An expression that depends on no row is computed here, once,
+by the row evaluator, and printed as a literal: so now() is the same throughout the statement. If that raises an error,
+the expression is printed as it is, and raises only if execution reaches it.
+"""
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import lru_cache
+from typing import Any, Protocol, cast
+
+from phantomdb.core._ext.dataclass import dataclass, field
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, StatementTooComplex
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.forms import once
+from phantomdb.core.functions.registry import Resolved, Volatility
+from phantomdb.core.plans.evaluate import MAX_CHAIN, compile_expression
+from phantomdb.core.plans.facts import FIELD, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.plan import (
+    AggregateCall,
+    BoundKind,
+    Call,
+    Case,
+    Cast,
+    Column,
+    Expression,
+    Field,
+    Frame,
+    Literal,
+    Node,
+    Parameter,
+    SortKey,
+    Subquery,
+    SubqueryKind,
+    WindowCall,
+)
+from phantomdb.core.query.planning.rewrite import along, chain, walk
+from phantomdb.core.query.vector.functions import asks_context
+from phantomdb.core.query.vector.lowering.literals import literal, parameter_type_name, parameter_value
+from phantomdb.core.query.vector.lowering.scales import native_product, require_exact
+from phantomdb.core.values import ANY, DOUBLE, JSON, NUMERIC, TEXT, Kind, Type, Value
+from phantomdb.core.values.order_bytes import order_bytes
+
+MAX_NESTING = 200                    # levels of an expression
+MANY_ITEMS = 50                      # an array this long becomes a table, in which DuckDB looks values up
+_CHAINED = ("and", "or")             # with all their terms at once
+_SYMBOLS = {**{symbol: symbol for symbol in ("=", "<>", "<", "<=", ">", ">=")},
+            "is distinct from": "IS DISTINCT FROM", "is not distinct from": "IS NOT DISTINCT FROM"}
+_MEMBERSHIP = {"= any": "IN", "<> all": "NOT IN"}
+_SHARING = frozenset({"&&", "<@", "@>"})
+_UNITING = frozenset({"coalesce", "greatest", "least", "array", *_MEMBERSHIP})      # their arguments get one type
+_LOOKED_UP = frozenset({Kind.INT, Kind.FLOAT, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME, Kind.TIMESTAMP,
+                        Kind.TIMESTAMPTZ, Kind.UUID, Kind.JSON, Kind.ANY})
+_INVERSE = {"=": "<>", "<>": "=", "<": ">=", "<=": ">", ">": "<=", ">=": "<"}
+
+Items = list[Any]
+
+
+class Functions(Protocol):
+    """The functions of one statement: core/query/vector/functions.py, StatementFunctions."""
+
+    asks_context: bool                   # true if a printed function needs it
+
+    def cast(self, sql: str, source: Type, target: Type, is_explicit: bool = False) -> str: ...
+    def sort_key(self, sql: str, type_: Type) -> str: ...
+    def call(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[Any]] = ...) -> str: ...
+    def float_arithmetic(self, steps: str, operands: Sequence[str]) -> str: ...
+    def aggregate(self, resolved: Resolved, arguments: Sequence[str], *, is_distinct: bool = False, order_by: str = "",
+                  tail: str = "", ignore_nulls: bool = False) -> str: ...
+
+
+@dataclass(slots=True)
+class Environment:
+    """What the printer of a statement needs from outside."""
+
+    functions: Functions
+    parameters: Sequence[Value]
+    is_statement_bound: bool = False     # a folded value is valid for this statement only
+
+    @property
+    def asks_context(self) -> bool:
+        """Whether the printed text is valid for this statement only: it contains now(), or the session's time zone."""
+        return self.is_statement_bound or self.functions.asks_context
+
+    def evaluate(self, expression: Expression) -> Value:
+        """The value of an expression that depends on no row."""
+        self.is_statement_bound = self.is_statement_bound or any(_asks_context(part) for part in walk(expression))
+        return cast(Value, compile_expression(expression, {}, EvaluationContext(self.parameters))(()))
+
+
+def _asks_context(part: Any) -> bool:
+    match part:
+        case Call():
+            return part.name not in ("and", "or") and overload_of(part).overload.volatility is not Volatility.IMMUTABLE
+        case Cast():
+            return asks_context(part.argument.type, part.type)
+    return False
+
+
+SelectPrinter = Callable[[Node, Sequence[tuple[int, str]]], str]      # (plan, (column id, alias) ...) -> SELECT ...
+RowPrinter = Callable[[Node, Sequence[int]], str]                     # (plan, column ids) -> SELECT one struct of them
+ItemPrinter = Callable[[Type, Sequence[Value]], str]                  # (type, values) -> SELECT them as a column
+
+
+@lru_cache(maxsize=4096)
+def _resolved(name: str, types: tuple[Type, ...]) -> Resolved:
+    return registry.resolve(name, types)
+
+
+def overload_of(call: Call | AggregateCall) -> Resolved:
+    """The overload a call means; its arguments have been converted already."""
+    return _resolved(call.name, tuple([argument.type for argument in call.arguments]))
+
+
+@dataclass(slots=True)
+class ExpressionPrinter:
+    environment: Environment
+    select: SelectPrinter
+    select_row: RowPrinter
+    select_items: ItemPrinter
+    used_parameters: dict[int, int] = field(default_factory=dict)     # index in the plan -> number in the text
+    values: list[Any] = field(default_factory=list)                   # of those numbers, for DuckDB
+    definitions: dict[int, Expression] = field(default_factory=dict)  # of computed columns, by id
+    _depth: int = 0
+    _texts: dict[int, str] = field(default_factory=dict)              # of first operands, by id: see print()
+
+    def print(self, expression: Expression) -> str:
+        """SQL text, in parentheses where it would need them as an operand."""
+        text = self._texts.pop(id(expression), None)
+        if text is not None:
+            return text
+        # a + b + c + ... counts as one level: first operands are printed ahead, without recursion
+        chain = [expression]
+        while isinstance(last := chain[-1], Call) and last.arguments and not _is_printed_whole(last) and (
+                isinstance(last.arguments[0], Call) and not self.is_constant(last.arguments[0])):
+            chain.append(last.arguments[0])
+        if len(chain) > MAX_CHAIN:
+            raise StatementTooComplex(f"an expression has more than {MAX_CHAIN} operators in a row")
+        self._depth += 1
+        if self._depth > MAX_NESTING:
+            raise StatementTooComplex(f"an expression is nested more than {MAX_NESTING} levels deep")
+        try:
+            while len(chain) > 1:
+                part = chain.pop()
+                self._texts[id(part)] = self._print(part)
+            return self._print(expression)
+        finally:
+            self._depth -= 1
+
+    def _print(self, expression: Expression) -> str:
+        match expression:
+            case Column():
+                return f"c{expression.id}"
+            case Literal():
+                return self.literal(expression.value, expression.type)
+            case Parameter():
+                return self.parameter(expression)
+        if self.is_constant(expression):
+            try:
+                return self.literal(self.environment.evaluate(expression), expression.type)
+            except (QueryError, MemoryError):
+                pass                 # the text below raises it, if it is reached
+        match expression:
+            case Call():
+                return self.call(expression)
+            case Cast():
+                return self.environment.functions.cast(self.print(expression.argument), expression.argument.type,
+                                                       expression.type, expression.is_explicit)
+            case Case():
+                if expression.type == NUMERIC:
+                    self.require_exact(*[value for _, value in expression.branches], expression.default)
+                branches = " ".join(f"WHEN {self.print(condition)} THEN {self.print(value)}"
+                                    for condition, value in expression.branches)
+                return f"(CASE {branches} ELSE {self.print(expression.default)} END)"
+            case Field():                # a field that no scan reads; see read_fields in planning/optimizer.py
+                return self.print(_steps(expression))
+            case Subquery():
+                return self.subquery(expression)
+        raise FeatureNotSupported(f"{type(expression).__name__} cannot stand here")
+
+    def list(self, expressions: Iterable[Expression]) -> str:
+        return ", ".join(self.print(expression) for expression in expressions)
+
+    def literal(self, value: Value, type_: Type) -> str:
+        return literal(value, type_)
+
+    def parameter(self, parameter: Parameter) -> str:
+        value = self.environment.parameters[parameter.index]
+        if parameter.type.kind is Kind.ARRAY:
+            return self.literal(value, parameter.type)
+        number = self.used_parameters.get(parameter.index)
+        if number is None:
+            self.values.append(parameter_value(value, parameter.type))
+            number = self.used_parameters[parameter.index] = len(self.values)
+        if parameter.type.kind is Kind.NULL:
+            return f"${number}"
+        return f"CAST(${number} AS {parameter_type_name(value, parameter.type)})"
+
+    @staticmethod
+    def is_constant(expression: Expression) -> bool:
+        """Depends on no row and has the same value throughout the statement."""
+        if not isinstance(expression, Literal | Parameter | Call | Cast | Case):
+            return False
+        properties = facts(expression)
+        return not properties.columns and not properties.traits & (VOLATILE | SUBQUERY | FIELD)
+
+    @staticmethod
+    def is_volatile(expression: Expression) -> bool:
+        """Whether it may have another value each time it is evaluated."""
+        return bool(facts(expression).traits & VOLATILE)
+
+    # ---- functions
+
+    def call(self, call: Call) -> str:
+        if call.name in _CHAINED:
+            return "(" + f" {call.name.upper()} ".join(self.print(term) for term in chain(call)) + ")"
+        if call.name == "*" and native_product(call, self.definitions, self.environment.parameters) is not None:
+            return f"({self.print(call.arguments[0])} * {self.print(call.arguments[1])})"
+        if _is_floats(call):
+            return self.float_arithmetic(call)
+        if call.name in _UNITING and any(argument.type == NUMERIC for argument in call.arguments):
+            self.require_exact(*call.arguments)
+        if call.name in _SYMBOLS and any(_has_sort_key(argument.type) for argument in call.arguments):
+            return self.compare_keys(_SYMBOLS[call.name], *call.arguments)
+        if call.name in _MEMBERSHIP and (text := self.membership(call)) is not None:
+            return text
+        if call.name in _SHARING and (text := self.array_overlap(call)) is not None:
+            return text
+        return self.environment.functions.call(overload_of(call), [self.print(argument) for argument in call.arguments],
+                                               self.long_lists(call))
+
+    def long_lists(self, call: Call) -> dict[int, Items]:
+        """The arguments that are long constant arrays, by position."""
+        lists: dict[int, Items] = {}
+        for position, argument in enumerate(call.arguments):
+            if argument.type.element is not None and (items := self.many_items(argument)) is not None:
+                lists[position] = items
+        return lists
+
+    def require_exact(self, *parts: Expression) -> None:
+        """Checks numerics that DuckDB converts to a common type. NumericTooWide."""
+        constants, others = [], []
+        for part in parts:
+            while isinstance(part, Column) and part.id in self.definitions:
+                part = self.definitions[part.id]
+            try:
+                if self.is_constant(part):
+                    constants.append(self.environment.evaluate(part))
+                    continue
+            except QueryError:           # raises when it is reached
+                pass
+            others.append(part.type)
+        require_exact(constants, others)
+
+    def membership(self, call: Call) -> str | None:
+        """Membership in a long constant array; None for any other array."""
+        value, items = call.arguments
+        if items.type.element is None or value.type.kind is not items.type.element.kind:
+            return None
+        keys = self.many_keys(items)
+        return None if keys is None else f"({self.sort_key(value)} {_MEMBERSHIP[call.name]} ({keys}))"
+
+    def array_overlap(self, call: Call) -> str | None:
+        """Overlap with a long constant array, or containment in it; None for any other array."""
+        value, items = call.arguments
+        if call.name == "@>" or (call.name == "&&" and self.is_constant(value)):
+            value, items = items, value
+        element = value.type.element
+        if element is None or items.type.element is None or element.kind is not items.type.element.kind or (
+                element.is_padded or self.is_constant(value)) or (keys := self.many_keys(items)) is None:
+            return None
+        is_member = f"{self.environment.functions.sort_key('x', element)} IN ({keys})"
+        text = self.print(value)
+        test = f"EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE {is_member})" if call.name == "&&" else (
+            f"NOT EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE ({is_member}) IS NOT TRUE)")
+        return f"(CASE WHEN {text} IS NOT NULL THEN {test} END)"
+
+    def many_keys(self, items: Expression) -> str | None:
+        """A SELECT of the sort keys of a long constant array's elements; None for any other array."""
+        element = items.type.element
+        if element is None or element.kind not in _LOOKED_UP or element.is_padded or (
+                values := self.many_items(items)) is None:
+            return None
+        item = self.environment.functions.sort_key("x", element)
+        return f"SELECT {item} FROM ({self.select_items(element, values)}) t(x)"
+
+    def many_items(self, items: Expression) -> Items | None:
+        """The elements of a long constant array; else None."""
+        if not self.is_constant(items):
+            return None
+        try:
+            values: Any = self.environment.evaluate(items)
+        except QueryError:               # raises when it is reached
+            return None
+        return None if values is None or len(values) < MANY_ITEMS else values
+
+    def float_arithmetic(self, call: Call) -> str:
+        """Sums, differences and products of several floats, checked once at the end, since an intermediate infinity
+        leaves the result non-finite. The Python definitions then decide whether that is an error."""
+        operands: list[str] = []
+        steps: list[str] = []            # operand numbers and operators, in postfix order
+        tests: list[str] = []
+
+        def operand(expression: Expression) -> str:
+            if isinstance(expression, Call) and _is_float_arithmetic(expression):
+                return along(expression, step, _is_float_arithmetic)
+            operands.append(self.print(expression))
+            steps.append(str(len(operands) - 1))
+            return f"\0{len(operands) - 1}\0"
+
+        def step(part: Call, first: str | None) -> str:
+            left = operand(part.arguments[0]) if first is None else first
+            right = operand(part.arguments[1])
+            steps.append(part.name)
+            if part.name == "*":         # underflow is an error, too
+                tests.append(f"({left} * {right} <> 0 OR {left} = 0 OR {right} = 0)")
+            return f"({left} {part.name} {right})"
+
+        value = operand(call)
+
+        def body(names: Sequence[str]) -> str:
+            text, test = (re.sub("\0(\\d+)\0", lambda mark: names[int(mark[1])], part)
+                          for part in (value, " AND ".join([f"isfinite({value})", *tests])))
+            defined = self.environment.functions.float_arithmetic(" ".join(steps), names)
+            return f"CASE WHEN ({test}) IS NOT FALSE THEN {text} ELSE {defined} END"
+
+        return once(operands, body)
+
+    def sort_key(self, expression: Expression) -> str:
+        """What DuckDB orders and groups it by."""
+        return self.environment.functions.sort_key(self.print(expression), expression.type)
+
+    def compare_keys(self, symbol: str, left: Expression, right: Expression) -> str:
+        """Documents are compared by bytes, by which DuckDB can also join them."""
+        return f"({self.sort_key(left)} {symbol} {self.sort_key(right)})"
+
+    # ---- subqueries
+
+    def subquery(self, subquery: Subquery) -> str:
+        ids = [column.id for column in subquery.outputs]
+        match subquery.kind:
+            case SubqueryKind.SCALAR:
+                return f"({self.select(subquery.plan, [(ids[0], f'c{ids[0]}')])})"
+            case SubqueryKind.EXISTS:
+                return f"EXISTS ({self.select(subquery.plan, [])})"
+            case SubqueryKind.ARRAY:
+                return f"ARRAY({self.select(subquery.plan, [(ids[0], f'c{ids[0]}')])})"
+            case SubqueryKind.ROWS:
+                return f"ARRAY({self.select_row(subquery.plan, ids)})"
+        return self.quantified(subquery)
+
+    def quantified(self, subquery: Subquery) -> str:
+        """ANY and ALL: DuckDB's own where it compares as the plan does; else an aggregate over the comparisons."""
+        outputs = [(column.id, f"c{column.id}") for column in subquery.outputs]
+        name, is_any = subquery.operator, subquery.kind is SubqueryKind.ANY
+        pairs = list(zip(subquery.left, subquery.outputs, strict=True))
+        for pair in pairs:
+            if NUMERIC in (pair[0].type, pair[1].type):
+                self.require_exact(*pair)
+        equality = name if is_any else _INVERSE[name]        # x <> ALL (...) is NOT x = ANY (...)
+        if all(self._compares_plainly(name, left.type, right.type) for left, right in pairs) and (
+                len(pairs) == 1 or equality == "="):
+            left = self.list(subquery.left)
+            plan = self.select(subquery.plan, outputs)
+            if len(pairs) > 1:
+                left = f"({left})"
+            if equality == "=":
+                return f"({left} {'IN' if is_any else 'NOT IN'} ({plan}))"
+            return f"({left} {name} {'ANY' if is_any else 'ALL'} ({plan}))"
+        test = self.compare_rows(name, pairs)
+        decisive, other = ("TRUE", "FALSE") if is_any else ("FALSE", "TRUE")
+        decided = "bool_or(x)" if is_any else "NOT bool_and(x)"
+        return (f"(SELECT CASE WHEN {decided} THEN {decisive} WHEN count(*) > count(x) THEN NULL ELSE {other} END "
+                f"FROM (SELECT {test} AS x FROM ({self.select(subquery.plan, outputs)})))")
+
+    def _compares_plainly(self, name: str, left: Type, right: Type) -> bool:
+        if left.is_padded or right.is_padded:
+            return False
+        test = self.environment.functions.call(_resolved(name, (left, right)), ["l", "r"])
+        return test.strip("()") == f"l {name} r"
+
+    def compare(self, name: str, left: Expression, right: Expression) -> str:
+        if _has_sort_key(left.type):
+            return self.compare_keys(name, left, right)
+        return self.environment.functions.call(_resolved(name, (left.type, right.type)),
+                                               [self.print(left), self.print(right)])
+
+    def compare_rows(self, name: str, pairs: Sequence[tuple[Expression, Expression]]) -> str:
+        """Rows are equal when all values are; one is less by the first value that is not equal."""
+        if name in ("=", "<>"):
+            joined = " AND " if name == "=" else " OR "
+            return "(" + joined.join(self.compare(name, left, right) for left, right in pairs) + ")"
+        *others, last = pairs
+        branches = []
+        for left, right in others:
+            equal = self.compare("=", left, right)
+            branches.append(f"WHEN {equal} IS NULL THEN NULL "
+                            f"WHEN NOT {equal} THEN {self.compare(name[0], left, right)}")
+        test = self.compare(name, *last)
+        return f"(CASE {' '.join(branches)} ELSE {test} END)" if branches else test
+
+    # ---- order, aggregates, windows
+
+    def order(self, keys: Sequence[SortKey]) -> str:
+        return ", ".join(f"{self.sort_key(key.expression)} {'DESC' if key.is_descending else 'ASC'} "
+                         f"NULLS {'FIRST' if key.nulls_first else 'LAST'}" for key in keys)
+
+    def aggregate(self, call: AggregateCall, over: str = "", ignore_nulls: bool = False) -> str:
+        """`over`: the text of OVER (...), where there is one."""
+        tail = [f"FILTER (WHERE {self.print(call.condition)})"] if call.condition is not None else []
+        arguments = [self.print(argument) for argument in call.arguments]
+        if call.is_distinct and any(_has_sort_key(argument.type) for argument in call.arguments):
+            if call.name != "count":
+                raise FeatureNotSupported(f"{call.name}(DISTINCT ...) of documents")
+            arguments = [self.sort_key(argument) for argument in call.arguments]
+        keys = call.order_by
+        if call.name == "percentile_cont":                   # DuckDB computes with what it orders
+            keys = tuple([SortKey(value, key.is_descending, key.nulls_first)
+                          for key, value in zip(keys, call.arguments[1:], strict=True)])
+        return self.environment.functions.aggregate(
+            overload_of(call), arguments, is_distinct=call.is_distinct,
+            order_by=f"ORDER BY {self.order(keys)}" if keys else "",
+            tail=" ".join([*tail, over] if over else tail), ignore_nulls=ignore_nulls)
+
+    def window(self, call: WindowCall) -> str:
+        parts = []
+        if call.partition_by:
+            parts.append(f"PARTITION BY {', '.join(map(self.sort_key, call.partition_by))}")
+        if call.order_by:
+            parts.append(f"ORDER BY {self.order(call.order_by)}")
+        if call.frame is not None:
+            parts.append(self.frame(call.frame))
+        return self.aggregate(call.call, f"OVER ({' '.join(parts)})", call.ignore_nulls)
+
+    def frame(self, frame: Frame) -> str:
+        start, stop = self._bound(frame.start, frame.start_offset), self._bound(frame.stop, frame.stop_offset)
+        exclude = f" EXCLUDE {frame.exclude.upper()}" if frame.exclude else ""
+        return f"{frame.unit.upper()} BETWEEN {start} AND {stop}{exclude}"
+
+    def _bound(self, kind: BoundKind, offset: Expression | None) -> str:
+        return kind.upper() if offset is None else f"{self.print(offset)} {kind.upper()}"
+
+
+def _has_sort_key(type_: Type) -> bool:
+    return order_bytes(type_) is not None
+
+
+def _is_floats(call: Call) -> bool:
+    """Whether it is float arithmetic on more than two operands."""
+    return _is_float_arithmetic(call) and any(map(_is_float_arithmetic, call.arguments))
+
+
+def _is_printed_whole(call: Call) -> bool:
+    return call.name in _CHAINED or _is_floats(call)
+
+
+def _is_float_arithmetic(expression: Expression) -> bool:
+    """A sum or difference of doubles, or a product whose factors are not calls."""
+    if not isinstance(expression, Call) or expression.type != DOUBLE or expression.name not in ("+", "-", "*"):
+        return False
+    arguments = expression.arguments
+    return all(argument.type == DOUBLE for argument in arguments) and (
+        expression.name != "*" or not any(isinstance(argument, Call) for argument in arguments))
+
+
+def _steps(field: Field) -> Expression:
+    """The field as a chain of jsonb operators."""
+    value = field.document if field.document.type == JSON else Cast(JSON, field.document)
+    for name in field.path:
+        value = Call(JSON, "->", (value, Literal(TEXT, name)))
+    untyped = Cast(ANY, value)
+    return untyped if field.type == ANY else Cast(field.type, untyped)
+
+
+def conjuncts_of(condition: Expression) -> list[Expression]:
+    """The terms of a condition that all must be true."""
+    return chain(condition) if isinstance(condition, Call) and condition.name == "and" else [condition]

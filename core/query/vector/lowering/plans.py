@@ -1,0 +1,549 @@
+"""A plan as one SQL text for DuckDB.
+
+    Filter(c2 > 5)
+      Scan(table 17: c1, c2)          ->   SELECT c1 AS r0 FROM scan_0 WHERE (c2 > CAST(5 AS INTEGER))
+
+Every column is called c<id>, which is unique in the statement: no name needs a qualifier, and a correlated or lateral
+reference is like any other. A node is a SELECT over its input in parentheses; DuckDB flattens them. Tables are called
+scan_<n>, common tables w<id>, and a node's private names x<n>.
+
+The plan decides all names, types and conversions, so DuckDB has nothing to infer.
+"""
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any
+
+from phantomdb.core import context
+from phantomdb.core._ext.dataclass import dataclass, field, replace
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InvalidLimit,
+    InvalidOffset,
+    InvalidParameterValue,
+    ProgramLimitExceeded,
+    StatementTooComplex,
+)
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.cast_forms import duckdb_type
+from phantomdb.core.functions.registry import FunctionKind, Overload, Resolved, Volatility
+from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.plan import (
+    TRUE,
+    Aggregate,
+    AggregateCall,
+    Column,
+    CommonScan,
+    CommonTable,
+    Distinct,
+    Expression,
+    Filter,
+    Item,
+    Join,
+    JoinKind,
+    Limit,
+    Literal,
+    Node,
+    Project,
+    Query,
+    RowsByKey,
+    Scan,
+    SetKind,
+    SetOperation,
+    Sort,
+    TableFunction,
+    Values,
+    VirtualTable,
+    Window,
+    WindowCall,
+    With,
+)
+from phantomdb.core.query.vector.lowering.expressions import Environment, ExpressionPrinter, conjuncts_of
+from phantomdb.core.query.vector.lowering.scales import column_definitions, is_free, scale_of
+from phantomdb.core.values import NUMERIC, Kind, Type, Value, array
+from phantomdb.core.values.order_bytes import order_bytes
+
+MAX_NESTING = 200                    # levels of nodes
+CHECKED_ROWS = 1000                  # rows of a table function between two checks for cancellation
+LONGEST_LIST = 1000                  # the longest series that is built as a list for each row
+MAX_COMPUTED_ROWS = 10_000_000       # of a table function that is computed before the query runs
+FIRST_ITEMS = 1 << 60                # the first id of columns created here, above those of plans
+
+
+@dataclass(frozen=True, slots=True)
+class InputTable:
+    """A table the text reads: what a node scans, or rows computed here."""
+
+    name: str
+    node: Scan | VirtualTable | None
+    columns: tuple[Column, ...]
+    rows: tuple[tuple[Value, ...], ...] = ()
+    conditions: tuple[Expression, ...] = ()                  # of a scan: the text applies them in any case
+
+
+@dataclass(frozen=True, slots=True)
+class Lowered:
+    sql: str                             # its columns are r0, r1, ...
+    tables: tuple[InputTable, ...]
+    parameters: tuple[Any, ...]          # for $1, $2, ...
+    open_scales: frozenset[int]          # numeric columns whose scale is known only from their values
+    is_linear: bool                      # one scan and only cheap functions: the time follows from the row count
+
+
+def lower(query: Query, environment: Environment) -> Lowered:
+    """Errors: StatementTooComplex beyond MAX_NESTING levels; FeatureNotSupported; UndefinedFunction."""
+    try:
+        printer = _Printer(environment)
+        printer.expressions.definitions = definitions = column_definitions(query.plan)
+        outputs = [(column.id, f"r{position}") for position, column in enumerate(query.columns)]
+        sql, values = _numbered(printer.select(query.plan, outputs), printer.expressions.values)
+        scales = frozenset(position for position, column in enumerate(query.columns) if is_free(column.type)
+                           and scale_of(column, definitions, environment.parameters) is None)
+        is_linear = len(printer.tables) == 1 and not (printer.makes_rows or environment.asks_context)
+        return Lowered(sql, tuple(printer.tables), values, scales, is_linear)
+    except RecursionError:
+        raise StatementTooComplex from None
+
+
+_NUMBER_OF_PARAMETER = re.compile(r"""'(?:[^']|'')*'|"(?:[^"]|"")*"|\$(\d+)""")
+
+
+def _numbered(sql: str, values: Sequence[Any]) -> tuple[str, tuple[Any, ...]]:
+    """Renumbers the parameters that the text still uses. Others belonged to parts that were then folded or dropped, and
+    DuckDB rejects unused parameters."""
+    if not values:
+        return sql, ()
+    numbers: dict[int, int] = {}
+
+    def renumbered(match: re.Match[str]) -> str:
+        return match[0] if match[1] is None else f"${numbers.setdefault(int(match[1]), len(numbers) + 1)}"
+
+    return _NUMBER_OF_PARAMETER.sub(renumbered, sql), tuple([values[number - 1] for number in numbers])
+
+
+@dataclass(slots=True)
+class _Printer:
+    environment: Environment
+    tables: list[InputTable] = field(default_factory=list)
+    expressions: ExpressionPrinter = field(init=False)
+    names: int = 0                       # how many of x1, x2, ... are in use
+    depth: int = 0
+    makes_rows: bool = False             # the query produces rows beyond those it scans
+
+    def __post_init__(self) -> None:
+        self.expressions = ExpressionPrinter(self.environment, self.select, self.select_row, self.select_items)
+
+    def print(self, expression: Expression) -> str:
+        return self.expressions.print(expression)
+
+    def new_name(self) -> str:
+        self.names += 1
+        return f"x{self.names}"
+
+    # ---- the two forms of a node
+
+    def select(self, node: Node, outputs: Sequence[tuple[int, str]]) -> str:
+        """SELECT with just these columns, in this order, under these aliases. In the order of the node's rows."""
+        if isinstance(node, Project):
+            expressions = {item.column.id: item.expression for item in node.items}
+            if all(id_ in expressions for id_, _ in outputs):
+                items = [f"{self.print(expressions[id_])} AS {alias}" for id_, alias in outputs]
+                return f"SELECT {self.items(items)}{self.source(node.input)}"
+        items = [f"c{id_} AS {alias}" for id_, alias in outputs]
+        return f"SELECT {self.items(items)}{self.source(node)}"
+
+    def select_row(self, node: Node, columns: Sequence[int]) -> str:
+        """SELECT with these columns as one struct, in the order of the node's rows."""
+        members = ", ".join(f"f{position}: c{id_}" for position, id_ in enumerate(columns))
+        return f"SELECT {{{members}}} AS {self.new_name()}{self.source(node)}"
+
+    def select_items(self, type_: Type, values: Sequence[Value]) -> str:
+        """SELECT with these values as its only column."""
+        column = Column(type_, FIRST_ITEMS + len(self.tables))
+        return f"SELECT c{column.id} FROM {self.table(None, (column,), [(value,) for value in values])}"
+
+    def items(self, items: Sequence[str]) -> str:
+        return ", ".join(items) or f"1 AS {self.new_name()}"
+
+    def source(self, node: Node) -> str:
+        """FROM with its WHERE, ORDER BY and LIMIT. Empty for one row without columns."""
+        limit, keys = "", ""
+        if isinstance(node, Limit) and not node.with_ties:
+            limit, node = self.limit(node), node.input
+        if isinstance(node, Sort):
+            keys, node = f" ORDER BY {self.expressions.order(node.keys)}" if node.keys else "", node.input
+        terms: list[str] = []
+        conditions: list[Expression] = []
+        while isinstance(node, Filter):
+            terms.append(self.print(node.condition))
+            conditions += conjuncts_of(node.condition)
+            node = node.input
+        where = f" WHERE {' AND '.join(reversed(terms))}" if terms else ""
+        if isinstance(node, Values) and not node.columns and len(node.rows) == 1:
+            return f"{where}{keys}{limit}"
+        return f" FROM {self.relation(node, conditions)}{where}{keys}{limit}"
+
+    def relation(self, node: Node, conditions: Sequence[Expression] = ()) -> str:
+        """The node as an item of FROM. `conditions`: rows for which one of them is not true do not count."""
+        self.depth += 1
+        if self.depth > MAX_NESTING:
+            raise StatementTooComplex(f"a statement is nested more than {MAX_NESTING} levels deep")
+        try:
+            match node:
+                case Scan():
+                    return self.scan(node, [scanned.column for scanned in node.columns], conditions)
+                case VirtualTable():
+                    return self.scan(node, [scanned.column for scanned in node.columns])
+                case Join():
+                    return self.join(node)
+                case RowsByKey():
+                    raise FeatureNotSupported("rows by their keys are for the row executor")
+            return f"({_NODES[type(node)](self, node)})"
+        finally:
+            self.depth -= 1
+
+    # ---- nodes
+
+    def scan(self, node: Scan | VirtualTable, columns: Sequence[Column], conditions: Sequence[Expression] = ()) -> str:
+        own = {column.id for column in columns}
+        pushed = [condition for condition in conditions if self.is_about(condition, own)]
+        if isinstance(node, Scan) and node.as_of is not None and not isinstance(node.as_of, Literal):
+            node = replace(node, as_of=Literal(node.as_of.type, self.constant(node.as_of)))
+        return self.table(node, columns, conditions=pushed)
+
+    @staticmethod
+    def is_about(condition: Expression, columns: set[int]) -> bool:
+        """Whether it depends on these columns alone."""
+        properties = facts(condition)
+        return properties.columns <= columns and not properties.traits & (SUBQUERY | VOLATILE)
+
+    def table(self, node: Scan | VirtualTable | None, columns: Sequence[Column],
+              rows: Sequence[tuple[Value, ...]] = (), conditions: Sequence[Expression] = ()) -> str:
+        name = f"scan_{len(self.tables)}"
+        self.tables.append(InputTable(name, node, tuple(columns), tuple(rows), tuple(conditions)))
+        return name
+
+    def values(self, node: Values) -> str:
+        if not node.columns:
+            return f"SELECT 1 AS {self.new_name()} FROM range({len(node.rows)})"
+        if not node.rows:
+            items = [f"{self.expressions.literal(None, column.type)} AS c{column.id}" for column in node.columns]
+            return f"SELECT {', '.join(items)} WHERE FALSE"
+        if len(node.rows) == 1:
+            return "SELECT " + ", ".join(f"{self.print(expression)} AS c{column.id}"
+                                         for column, expression in zip(node.columns, node.rows[0], strict=True))
+        rows = ", ".join(f"({self.expressions.list(row)})" for row in node.rows)
+        names = ", ".join(f"c{column.id}" for column in node.columns)
+        return f"SELECT * FROM (VALUES {rows}) {self.new_name()}({names})"
+
+    def above_source(self, node: Node) -> str:
+        """Filter, Sort and Limit on their own."""
+        if isinstance(node, Limit) and node.with_ties:
+            return self.limit_with_ties(node)
+        source = self.source(node)
+        return f"SELECT *{source}" if source.startswith(" FROM ") else f"SELECT 1 AS {self.new_name()}{source}"
+
+    def project(self, node: Project) -> str:
+        items = [f"{self.print(item.expression)} AS c{item.column.id}" for item in node.items]
+        return f"SELECT {self.items(items)}{self.source(node.input)}"
+
+    def with_items(self, node: Node, items: Sequence[Item]) -> str:
+        """The node and more columns."""
+        added = ", ".join(f"{self.print(item.expression)} AS c{item.column.id}" for item in items)
+        source = self.source(node)
+        return f"SELECT *, {added}{source}" if source else f"SELECT {added}"
+
+    def join(self, node: Join) -> str:
+        if node.is_lateral and (text := self.lateral_unnest(node)) is not None:
+            return text
+        left = self.relation(node.left)
+        right = ("LATERAL " if node.is_lateral and not isinstance(node.right, Join | Scan) else "") + (
+            f"(SELECT * FROM {self.relation(node.right)})" if node.is_lateral and isinstance(node.right, Join)
+            else self.relation(node.right))
+        if node.kind is JoinKind.CROSS or (node.condition is None and node.kind is JoinKind.INNER):
+            return f"({left} CROSS JOIN {right})"
+        condition = "TRUE" if node.condition is None else self.print(node.condition)
+        return f"({left} {node.kind.upper()} JOIN {right} ON {condition})"
+
+    def whole(self, node: Node) -> str:
+        """FROM without ORDER BY or LIMIT, which would apply to the enclosing SELECT."""
+        return f" FROM {self.relation(node)}" if isinstance(node, Sort | Limit) else self.source(node)
+
+    def aggregate(self, node: Aggregate) -> str:
+        source = self.whole(node.input)
+        computed = [item for item in node.keys if not isinstance(item.expression, Column)]
+        if node.sets is not None:        # a key must be distinct from an input column that an aggregate reads
+            computed = list(node.keys)
+        if computed:
+            source = f" FROM ({self.with_items(node.input, computed)})"
+        names = [f"c{item.column.id}" if item in computed else self.print(item.expression) for item in node.keys]
+        keys = [self.environment.functions.sort_key(name, item.column.type)
+                for name, item in zip(names, node.keys, strict=True)]
+        used = {position for positions in node.sets or () for position in positions}
+        items = []
+        for position, (name, key, item) in enumerate(zip(names, keys, node.keys, strict=True)):
+            if node.sets is not None and position not in used:
+                name = self.expressions.literal(None, item.column.type)
+            elif key != name:            # one of the equal documents
+                name = f"any_value({name})" if node.sets is None else \
+                    f"CASE WHEN GROUPING({key}) = 0 THEN any_value({name}) END"
+            items.append(f"{name} AS c{item.column.id}")
+        for item in node.aggregates:
+            assert isinstance(item.expression, AggregateCall)
+            items.append(f"{self.expressions.aggregate(item.expression)} AS c{item.column.id}")
+        for column, positions in node.grouping:
+            bits = [f"{2 ** power} * {f'GROUPING({keys[position]})' if position in used else 1}"
+                    for power, position in enumerate(reversed(positions))]
+            text = " + ".join(bits) if node.sets is not None else "0"
+            items.append(f"CAST({text} AS {duckdb_type(column.type)}) AS c{column.id}")
+        if not node.aggregates and (node.sets is not None or not items):
+            # without an aggregate DuckDB gives a row for each of the input, and merges equal grouping sets
+            items.append(f"count(*) AS {self.new_name()}")
+        group = ""
+        if node.sets is not None:
+            sets = ", ".join(f"({', '.join(keys[position] for position in positions)})" for positions in node.sets)
+            group = f" GROUP BY GROUPING SETS ({sets})"
+        elif keys:
+            group = f" GROUP BY {', '.join(keys)}"
+        return f"SELECT {self.items(items)}{source}{group}"
+
+    def window(self, node: Window) -> str:
+        items = []
+        for item in node.items:
+            assert isinstance(item.expression, WindowCall)
+            items.append(f", {self.expressions.window(item.expression)} AS c{item.column.id}")
+        return f"SELECT *{''.join(items)} FROM {self.relation(node.input)}"
+
+    def distinct(self, node: Distinct) -> str:
+        items = self.items([f"c{column.id}" for column in node.columns])
+        if node.on is None:
+            return f"SELECT {self.distinct_by(node.columns)}{items}{self.whole(node.input)}"
+        order = f" ORDER BY {self.expressions.order(node.order_by)}" if node.order_by else ""
+        on = ", ".join(map(self.expressions.sort_key, node.on))
+        return f"SELECT DISTINCT ON ({on}) {items} FROM {self.relation(node.input)}{order}"
+
+    def distinct_by(self, columns: Sequence[Column]) -> str:
+        """DISTINCT over these columns."""
+        if not has_documents(columns):
+            return "DISTINCT "
+        return f"DISTINCT ON ({', '.join(map(self.expressions.sort_key, columns))}) "
+
+    # ---- limits
+
+    def constant(self, expression: Expression) -> Value:
+        if not self.expressions.is_constant(expression):
+            raise FeatureNotSupported("an expression that depends on rows cannot stand here")
+        return self.environment.evaluate(expression)
+
+    def count(self, expression: Expression | None, clause: str) -> int | str | None:
+        """A number of rows: an int if it is constant, else SQL text; None if it is NULL or absent."""
+        if expression is None:
+            return None
+        if not self.expressions.is_constant(expression):
+            return f"({self.print(expression)})"
+        number = self.environment.evaluate(expression)
+        assert number is None or isinstance(number, int)
+        if number is not None and number < 0:
+            raise InvalidLimit if clause == "LIMIT" else InvalidOffset
+        return number
+
+    def limit(self, node: Limit) -> str:
+        if node.is_barrier:
+            return " OFFSET 0"                               # DuckDB moves no filter through it
+        count, offset = self.count(node.count, "LIMIT"), self.count(node.offset, "OFFSET")
+        return ("" if count is None else f" LIMIT {count}") + ("" if offset in (None, 0) else f" OFFSET {offset}")
+
+    def limit_with_ties(self, node: Limit) -> str:
+        """The rows up to the limit, and those that tie with the last."""
+        count, offset = self.count(node.count, "LIMIT"), self.count(node.offset, "OFFSET") or 0
+        if not isinstance(node.input, Sort) or count is None:
+            raise FeatureNotSupported("WITH TIES without ORDER BY or with no number of rows")
+        row_number, rank = self.new_name(), self.new_name()
+        over = f"OVER (ORDER BY {self.expressions.order(node.input.keys)})"
+        return (f"SELECT * FROM (SELECT *, row_number() {over} AS {row_number}, rank() {over} AS {rank} "
+                f"FROM {self.relation(node.input.input)}) WHERE {row_number} > {offset} AND {count} > 0 "
+                f"AND {rank} <= {count} + {offset} ORDER BY {row_number}")
+
+    # ---- several inputs
+
+    def set_operation(self, node: SetOperation) -> str:
+        names = [f"c{column.id}" for column in node.columns]
+        for column, *parts in zip(node.columns, node.left_columns, node.right_columns, strict=True):
+            if column.type == NUMERIC:
+                self.expressions.require_exact(*parts)
+        sides = [self.select(side, [(column.id, name) for column, name in zip(columns, names, strict=True)])
+                 for side, columns in ((node.left, node.left_columns), (node.right, node.right_columns))]
+        if has_documents(node.columns) and not (node.is_all and node.kind is SetKind.UNION):
+            return self.set_of_documents(node, *sides)
+        return f"({sides[0]}) {node.kind.upper()}{' ALL' if node.is_all else ''} ({sides[1]})"
+
+    def set_of_documents(self, node: SetOperation, left: str, right: str) -> str:
+        """A set operation on documents, where DuckDB would compare bytes and miss documents that are equal."""
+        distinct = self.distinct_by(node.columns)
+        if node.kind is SetKind.UNION:
+            return f"SELECT {distinct}* FROM (({left}) UNION ALL ({right}))"
+        if node.is_all:
+            raise FeatureNotSupported(f"{node.kind.upper()} ALL of documents")
+        inner, outer = self.new_name(), self.new_name()
+        key = self.environment.functions.sort_key
+        same = " AND ".join(f"{key(f'{outer}.c{column.id}', column.type)} IS NOT DISTINCT FROM "
+                            f"{key(f'{inner}.c{column.id}', column.type)}" for column in node.columns)
+        test = "EXISTS" if node.kind is SetKind.INTERSECT else "NOT EXISTS"
+        return f"SELECT {distinct}* FROM ({left}) {outer} WHERE {test} (SELECT 1 FROM ({right}) {inner} WHERE {same})"
+
+    def with_tables(self, node: With) -> str:
+        self.makes_rows = True
+        recursive = "RECURSIVE " if any(table.recursive is not None for table in node.tables) else ""
+        tables = ", ".join(self.common_table(table) for table in node.tables)
+        return f"WITH {recursive}{tables} SELECT *{self.source(node.input)}"
+
+    def common_table(self, table: CommonTable) -> str:
+        outputs = [(column.id, f"c{column.id}") for column in table.outputs]
+        text = self.select(table.plan, outputs)
+        if table.recursive is not None:
+            if not table.is_union_all and has_documents(table.outputs):
+                raise FeatureNotSupported("WITH RECURSIVE ... UNION of documents; use UNION ALL")
+            step = self.select(table.recursive, [(column.id, name) for column, (_, name)
+                                                 in zip(table.recursive_outputs, outputs, strict=True)])
+            # DuckDB takes the types of the first query; a numeric without declared digits needs room for all the others
+            wide = [f"CAST({name} AS {duckdb_type(column.type)}) AS {name}" if column.type == NUMERIC else name
+                    for column, (_, name) in zip(table.outputs, outputs, strict=True)]
+            text = f"SELECT {', '.join(wide)} FROM ({text}) UNION{' ALL' if table.is_union_all else ''} ({step})"
+        how = {None: "", True: "MATERIALIZED ", False: "NOT MATERIALIZED "}[table.is_materialized]
+        names = f"({', '.join(name for _, name in outputs)})" if outputs else ""
+        return f"w{table.id}{names} AS {how if table.recursive is None else ''}({text})"
+
+    def common_scan(self, node: CommonScan) -> str:
+        names = ", ".join(f"c{column.id}" for column in node.columns)
+        if not names:
+            return f"SELECT 1 AS {self.new_name()} FROM w{node.table}"
+        alias = self.new_name()
+        return f"SELECT {names} FROM w{node.table} AS {alias}({names})"
+
+    # ---- table functions
+
+    def table_function(self, node: TableFunction) -> str:
+        """Lists unnested side by side; rows computed here when the arguments are constant and only Python knows the
+        function."""
+        self.makes_rows = True
+        resolved = self.table_overload(node)
+        arguments = [self.print(argument) for argument in node.arguments]
+        if node.name == "generate_series" and node.columns[0].type.kind is Kind.INT and node.ordinality is None and (
+                self.is_constant(node)):
+            # DuckDB's own table function builds no list; a step of zero must be an error
+            for argument in node.arguments[2:]:
+                if self.constant(argument) == 0:
+                    raise InvalidParameterValue("step size cannot equal zero")
+            bounds = ", ".join(f"CAST({argument} AS BIGINT)" for argument in arguments)
+            name = duckdb_type(node.columns[0].type)
+            return f"SELECT CAST(generate_series AS {name}) AS c{node.columns[0].id} FROM generate_series({bounds})"
+        lists = self.lists(node, resolved, arguments)
+        return self.computed_rows(node, resolved.overload) if lists is None else self.unnested(node, lists, "")
+
+    @staticmethod
+    def table_overload(node: TableFunction) -> Resolved:
+        resolved = registry.resolve(node.name, [argument.type for argument in node.arguments])
+        if resolved.overload.kind is not FunctionKind.TABLE:
+            raise FeatureNotSupported(f"{node.name} as a table")
+        if len(node.columns) < len(resolved.overload.columns):
+            raise FeatureNotSupported(f"{node.name}() gives {len(resolved.overload.columns)} columns: it is for FROM")
+        return resolved
+
+    def is_constant(self, node: TableFunction) -> bool:
+        return all(self.expressions.is_constant(argument) for argument in node.arguments)
+
+    def lists(self, node: TableFunction, resolved: Resolved, arguments: Sequence[str]) -> list[str] | None:
+        """The values of each output as a list; None: they are better computed here."""
+        form = resolved.overload.duckdb
+        if callable(form) and form(arguments, resolved.arguments, resolved.result) is None:
+            form = None                  # not for these arguments
+        if form is not None and len(node.columns) == 1:
+            return [self.environment.functions.call(resolved, arguments)]
+        if resolved.overload.volatility is not Volatility.VOLATILE and self.is_constant(node):
+            return None
+        return [self.environment.functions.call(_list_of(resolved, position, column), arguments)
+                for position, column in enumerate(node.columns)]
+
+    def unnested(self, node: TableFunction, lists: Sequence[str], source: str) -> str:
+        """Unnests lists into rows. With a `source`, does so for each of its rows, keeping their order."""
+        names = [self.new_name() for _ in lists]
+        inner = ", ".join(f"{text} AS {name}" for text, name in zip(lists, names, strict=True))
+        items = [f"unnest({name}) AS c{column.id}" for name, column in zip(names, node.columns, strict=True)]
+        if node.ordinality is not None:
+            items.append(f"generate_subscripts({names[0]}, 1) AS c{node.ordinality.id}")
+        if source:
+            return f"SELECT * EXCLUDE ({', '.join(names)}), {', '.join(items)} FROM (SELECT *, {inner}{source})"
+        return f"SELECT {', '.join(items)} FROM (SELECT {inner})"
+
+    def lateral_unnest(self, node: Join) -> str | None:
+        """A lateral table function, unnested for each row of the left side; None for any other join. DuckDB's own
+        lateral join would go through a table of distinct rows and lose the order."""
+        right = node.right
+        if not isinstance(right, TableFunction) or node.kind not in (JoinKind.CROSS, JoinKind.INNER) or (
+                node.condition not in (None, TRUE)):
+            return None
+        resolved = self.table_overload(right)
+        if self.is_constant(right) and (resolved.overload.duckdb is None or self.is_long(right)):
+            return None
+        lists = self.lists(right, resolved, [self.print(argument) for argument in right.arguments])
+        return None if lists is None else f"({self.unnested(right, lists, f' FROM {self.relation(node.left)}')})"
+
+    def is_long(self, series: TableFunction) -> bool:
+        """Whether it has too many numbers to be built as a list for each row."""
+        if series.name != "generate_series" or series.columns[0].type.kind is not Kind.INT:
+            return False
+        start, stop, *steps = [self.constant(argument) for argument in series.arguments]
+        step = steps[0] if steps else 1
+        return isinstance(start, int) and isinstance(stop, int) and isinstance(step, int) and (
+            step == 0 or (stop - start) // step > LONGEST_LIST)
+
+    def computed_rows(self, node: TableFunction, overload: Overload) -> str:
+        self.environment.is_statement_bound |= overload.volatility is not Volatility.IMMUTABLE
+        values = [self.constant(argument) for argument in node.arguments]
+        rows: list[tuple[Value, ...]] = []
+        if not (overload.is_strict and None in values):
+            rows = [_row(overload, row) for row in _counted(overload.python(*values))]
+        columns = node.columns
+        if node.ordinality is not None:
+            columns = (*columns, node.ordinality)
+            rows = [(*row, number) for number, row in enumerate(rows, 1)]
+        return f"SELECT * FROM {self.table(None, columns, rows)}"
+
+
+_NODES: dict[type[Node], Callable[[_Printer, Any], str]] = {
+    Values: _Printer.values, Filter: _Printer.above_source, Sort: _Printer.above_source,
+    Limit: _Printer.above_source, Project: _Printer.project, Aggregate: _Printer.aggregate, Window: _Printer.window,
+    Distinct: _Printer.distinct, SetOperation: _Printer.set_operation, With: _Printer.with_tables,
+    CommonScan: _Printer.common_scan, TableFunction: _Printer.table_function,
+}
+
+
+def has_documents(columns: Sequence[Column]) -> bool:
+    return any(order_bytes(column.type) is not None for column in columns)
+
+
+def _counted(rows: Iterable[Any]) -> Iterator[Any]:
+    """The same rows, limited in number because they are kept in memory. StatementTimeout, ProgramLimitExceeded."""
+    check = context.current().check
+    for number, row in enumerate(rows):
+        if number % CHECKED_ROWS == 0:
+            check()
+            if number >= MAX_COMPUTED_ROWS:
+                raise ProgramLimitExceeded(f"a table function gives more than {MAX_COMPUTED_ROWS} rows")
+        yield row
+
+
+def _row(overload: Overload, row: Any) -> tuple[Value, ...]:
+    return tuple(row) if overload.columns else (row,)
+
+
+def _list_of(resolved: Resolved, position: int, column: Column) -> Resolved:
+    """A table function as a scalar one that gives the values of one of its columns as a list."""
+    overload = resolved.overload
+
+    def values(*arguments: Any) -> list[Value]:
+        return [_row(overload, row)[position] for row in _counted(overload.python(*arguments))]
+    result = array(column.type)
+    return Resolved(replace(overload, name=f"{overload.name}__column_{position}", kind=FunctionKind.SCALAR,
+                            result=result, python=values, duckdb=None, columns=()), resolved.arguments, result)

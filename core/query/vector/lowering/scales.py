@@ -1,0 +1,124 @@
+"""Digits after the point that numerics without a declared scale have in DuckDB.
+
+    avg(x) 16     x / y 16     0.2 * avg(x) 17     a column of such a type: not known, the scan finds out
+
+DuckDB multiplies natively, and exactly, where the scales are known and their sum is within its limit.
+"""
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from decimal import Decimal
+from typing import Any
+
+from phantomdb.core.errors.statements import NumericTooWide
+from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE, PRODUCT_SCALE
+from phantomdb.core.plans.plan import (
+    AggregateCall,
+    Call,
+    Cast,
+    Column,
+    Expression,
+    Item,
+    Literal,
+    Node,
+    Parameter,
+    WindowCall,
+)
+from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.query.vector.lowering.literals import digits_of
+from phantomdb.core.values import NUMERIC, Kind, Type, Value
+
+NATIVE_SCALE_MAX = 32                # of a product that DuckDB computes: six digits before the point at least
+
+
+def column_definitions(tree: Node) -> dict[int, Expression]:
+    """The expression of each column that a node of the tree computes."""
+    definitions: dict[int, Expression] = {}
+    try:
+        for node in walk(tree):
+            for name in ("items", "keys", "aggregates"):
+                for item in getattr(node, name, ()):
+                    if isinstance(item, Item) and item.expression != item.column:
+                        definitions[item.column.id] = item.expression
+    except RecursionError:               # a chain of thousands of terms: the remaining columns stay unknown
+        pass
+    return definitions
+
+
+def is_free(type_: Type) -> bool:
+    """A numeric without declared digits, or an array of them."""
+    return is_free(type_.element) if type_.element is not None else type_.kind is Kind.DECIMAL and (
+        type_.precision is None)
+
+
+def scale_of(expression: Expression, definitions: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
+    """The scale of a numeric expression; None if it is unknown."""
+    def of(part: Expression) -> int | None:
+        return scale_of(part, definitions, parameters)
+    if expression.type.kind is Kind.INT:
+        return 0
+    if expression.type.kind is not Kind.DECIMAL:
+        return None
+    if expression.type.precision is not None:
+        return expression.type.scale or 0
+    match expression:
+        case Literal():
+            return _digits(expression.value)
+        case Parameter():
+            return _digits(parameters[expression.index])
+        case Column():
+            return of(definitions[expression.id]) if expression.id in definitions else None
+        case Cast():
+            return of(expression.argument) if expression.argument.type.kind is Kind.DECIMAL else FREE_SCALE
+        case WindowCall():
+            return of(expression.call)
+        case AggregateCall() if expression.name == "avg":
+            return FREE_SCALE
+        case AggregateCall() if expression.name in ("sum", "min", "max"):
+            return of(expression.arguments[0])
+        case Call() if expression.name == "/":
+            return FREE_SCALE
+        case Call() if expression.name == "*":
+            product_scale = native_product(expression, definitions, parameters)
+            return PRODUCT_SCALE if product_scale is None else product_scale
+        case Call() if expression.name in ("+", "-") and len(expression.arguments) == 2:
+            scales = [of(argument) for argument in expression.arguments]
+            return None if None in scales else max(scale for scale in scales if scale is not None)
+    return None
+
+
+def native_product(call: Call, definitions: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
+    """The scale of a product that DuckDB may compute; None: it may not."""
+    if call.name != "*" or call.type != NUMERIC:
+        return None
+    total = 0
+    for argument in call.arguments:
+        scale = scale_of(argument, definitions, parameters)
+        if scale is None:
+            return None
+        total += scale
+    return total if total <= NATIVE_SCALE_MAX else None
+
+
+def require_exact(constants: Sequence[Value], others: Iterable[Type]) -> None:
+    """NumericTooWide: DuckDB would round the constants when it converts them and `others` to a common type."""
+    sizes = [digits_of(number) for value in constants for number in (value if isinstance(value, list) else (value,))
+             if isinstance(number, Decimal)]
+    scale = max((scale for _, scale in sizes), default=0)
+    if scale <= FREE_SCALE:
+        return
+    whole = max((precision - scale for precision, scale in sizes), default=0)
+    for type_ in others:
+        if type_.kind is Kind.DECIMAL:
+            free = DECIMAL_DIGITS_MAX - FREE_SCALE
+            whole = max(whole, free if type_.precision is None else type_.precision - (type_.scale or 0))
+    if whole + scale > DECIMAL_DIGITS_MAX:
+        raise NumericTooWide(f"a numeric with {scale} digits after the point beside others with up to {whole} before "
+                             "it, which this query does not support")
+
+
+def _digits(value: Any) -> int | None:
+    if not isinstance(value, Decimal):
+        return None
+    exponent = value.as_tuple().exponent
+    return max(-exponent, 0) if isinstance(exponent, int) else None

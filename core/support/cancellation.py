@@ -1,0 +1,80 @@
+"""Stopping a statement, at the request of another thread or at its timeout.
+
+    session ---makes---> Cancellation <---checks--- row executor, scans: every so many rows
+       |                      |
+       interrupt()            callbacks ----------> DuckDB
+
+The session creates one for each statement and passes it in the statement's context. Cancellations nest: the deadline
+and the cancellation of a request, for example, apply to all its statements.
+"""
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+
+from phantomdb.core.errors import unless_exiting
+from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
+
+
+class Cancellation:
+    """The cancellation of one statement. `timeout_s` counts from now; None: no limit. `within`: an outer cancellation,
+    which applies until left() is called."""
+
+    __slots__ = ("_callbacks", "_lock", "_within", "deadline", "is_cancelled")
+
+    def __init__(self, timeout_s: float | None = None, within: Cancellation | None = None) -> None:
+        self._lock = threading.Lock()
+        self._callbacks: list[Callable[[], None]] = []
+        self.deadline = None if timeout_s is None else time.monotonic() + timeout_s
+        self.is_cancelled = False
+        self._within = within
+        if within is not None:
+            if within.deadline is not None:
+                self.deadline = min(within.deadline, self.deadline or within.deadline)
+            within.add(self.cancel)
+
+    def left(self) -> None:
+        """Detaches it from the outer cancellation, when the statement has ended."""
+        if self._within is not None:
+            self._within.remove(self.cancel)
+
+    def cancel(self) -> None:
+        """From any thread: the statement ends with StatementCancelled."""
+        with self._lock:
+            self.is_cancelled = True
+            callbacks = list(self._callbacks)
+        for callback in callbacks:
+            callback()
+
+    def reason(self) -> BaseException | None:
+        """The error with which the statement must stop; None: it may continue."""
+        if self._is_late():
+            return StatementTimeout()
+        return unless_exiting(StatementCancelled()) if self.is_cancelled else None
+
+    def _is_late(self) -> bool:
+        return (self.deadline is not None and time.monotonic() >= self.deadline) or (
+            self.is_cancelled and self._within is not None and self._within._is_late())
+
+    def expire(self) -> None:
+        """From any thread: the statement ends with StatementTimeout."""
+        self.deadline = time.monotonic()
+        self.cancel()
+
+    def check(self) -> None:
+        """StatementCancelled, StatementTimeout."""
+        if (self.is_cancelled or self.deadline is not None) and (reason := self.reason()) is not None:
+            raise reason
+
+    def add(self, callback: Callable[[], None]) -> None:
+        """Registers `callback`, which the cancelling thread calls. A timeout does not call it."""
+        with self._lock:
+            self._callbacks.append(callback)
+            is_cancelled = self.is_cancelled
+        if is_cancelled:
+            callback()
+
+    def remove(self, callback: Callable[[], None]) -> None:
+        with self._lock:
+            self._callbacks.remove(callback)

@@ -1,0 +1,43 @@
+"""Moments whose seconds have a declared number of digits: timestamp(3), time(0)."""
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from phantomdb.core.errors.statements import DatetimeOutOfRange
+from phantomdb.core.values import Type
+from phantomdb.core.values.infinite import Infinite
+from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, clock_of, time_of
+
+_FROM = datetime.datetime(2000, 1, 1)                        # halves before this moment round down
+_MICROSECOND = datetime.timedelta(microseconds=1)
+
+
+def rounder(type_: Type) -> Callable[[Any], Any]:
+    """The function that rounds a value to the digits that `type_` declares."""
+    return partial(rounded, digits=type_.precision or 0)
+
+
+def rounded(value: Any, digits: int) -> Any:
+    """DatetimeOutOfRange: the rounded value would be 24:00:00 or after the last day."""
+    step = 10 ** (6 - digits)
+    if isinstance(value, datetime.time):
+        clock = _to_step(clock_of(value), step)
+        if clock == MICROSECONDS_PER_DAY:
+            raise DatetimeOutOfRange(f"{value} would be 24:00:00, and a time is before that")
+        return time_of(clock)
+    if isinstance(value, Infinite):
+        return value
+    passed = (value.replace(tzinfo=None) - _FROM) // _MICROSECOND
+    try:
+        return value + (_to_step(passed, step) - passed) * _MICROSECOND
+    except OverflowError:
+        raise DatetimeOutOfRange("timestamp out of range") from None
+
+
+def _to_step(number: int, step: int) -> int:
+    """The nearest multiple of `step`; a half rounds away from 0."""
+    whole = (abs(number) + step // 2) // step * step
+    return whole if number >= 0 else -whole

@@ -1,0 +1,441 @@
+"""Reads dates and times as PostgreSQL does (datestyle ISO, MDY), and writes them in its ISO form.
+
+A text is cut into fields. Each field tells by its form what it is (a clock, a date in one of several orders, a month's
+name, a zone, BC, am); the values of all fields are combined at the end. Moments are those of Python's datetime, years 1
+to 9999, and infinity (core/values/infinite.py); PostgreSQL's other years raise DatetimeOutOfRange.
+"""
+from __future__ import annotations
+
+import datetime
+import re
+from decimal import Decimal
+from typing import Any
+
+from phantomdb.core import context
+from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.core.errors.statements import (
+    DatetimeOutOfRange,
+    InvalidDatetime,
+    InvalidParameterValue,
+    InvalidZoneDisplacement,
+    QueryError,
+)
+from phantomdb.core.support.pattern import pattern
+from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.time_zones import abbreviations, zone_named
+
+MONTHS = {name: number for number, names in enumerate(
+    (("jan", "january"), ("feb", "february"), ("mar", "march"), ("apr", "april"), ("may",), ("jun", "june"),
+     ("jul", "july"), ("aug", "august"), ("sep", "sept", "september"), ("oct", "october"), ("nov", "november"),
+     ("dec", "december")), 1) for name in names}
+_DAYS = {"sun", "sunday", "mon", "monday", "tue", "tues", "tuesday", "wed", "weds", "wednesday", "thu", "thur",
+         "thurs", "thursday", "fri", "friday", "sat", "saturday"}
+_CLOCKS = ("time", "time with time zone")
+_IGNORED = {"at", "on", "t"}
+_RELATIVE = pattern(r"(?i)\b(now|today|tomorrow|yesterday)\b")
+_MOMENTS = {Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ}
+MICROSECONDS_PER_DAY = 86_400_000_000
+
+_FIELD = pattern(r"""
+      (?P<clock>\d{1,2}:\d{1,2}(?::\d{1,2}(?:[.]\d*)?)?)
+    | (?P<joined>\d+[-/. ]?[a-z]{3,9}[-/. ]?\d+|[a-z]{3,9}-\d+-\d+)
+    | (?P<dashed>\d+-\d+-\d+|\d+/\d+/\d+|\d+[.]\d+[.]\d+)
+    | (?P<offset>[+-]\d{1,2}:\d{2}(?::\d{2})?|[+-]\d{1,4}(?!\d))
+    | (?P<number>\d+(?:[.]\d+)?)
+    | (?P<word>[a-z][a-z_]*(?:/[a-z_+-]+\d*)*)
+    | (?P<blank>[\s,]+)
+    """, re.VERBOSE | re.ASCII)
+
+
+@dataclass(slots=True)
+class _Parts:
+    year: int | None = None
+    month: int | None = None
+    day: int | None = None
+    day_of_year: int | None = None
+    clock: int | None = None             # microseconds since midnight
+    is_afternoon: bool | None = None
+    is_before_christ: bool = False
+    offset: int | None = None            # seconds east of Greenwich
+    zone: str | None = None
+    special: str | None = None
+
+
+def invalid_text(text: str, kind: str) -> InvalidDatetime:
+    return InvalidDatetime(f'invalid input syntax for type {kind}: "{text}"')
+
+
+def _out_of_range(text: str) -> DatetimeOutOfRange:
+    return DatetimeOutOfRange(f'date/time field value out of range: "{text}"')
+
+
+def _clock(hours: str, minutes: str, seconds: str, text: str) -> int:
+    whole, _, fraction = seconds.partition(".")
+    hour, minute, second = int(hours), int(minutes), int(whole or 0)
+    microsecond = int((Decimal("0." + fraction) * 1_000_000).quantize(Decimal(1))) if fraction else 0
+    clock = ((hour * 60 + minute) * 60 + second) * 1_000_000 + microsecond
+    if minute > 59 or second > 60 or hour > 24 or clock > MICROSECONDS_PER_DAY:
+        raise _out_of_range(text)
+    return clock
+
+
+def _offset(field: str, text: str) -> int:
+    digits = field[1:].split(":")
+    if len(digits) == 1 and len(field) > 3:
+        digits = [field[1:-2], field[-2:]]
+    hours, minutes, seconds = (int(part) for part in (*digits, "0", "0")[:3])
+    if hours > 15 or minutes > 59 or seconds > 59:
+        raise InvalidZoneDisplacement(f'time zone displacement out of range: "{text}"')
+    return (-1 if field[0] == "-" else 1) * (hours * 3600 + minutes * 60 + seconds)
+
+
+def _year(digits: str) -> int:
+    value = int(digits[:9])
+    if len(digits) <= 2:
+        return value + (2000 if value < 70 else 1900)
+    return value
+
+
+def _parse(text: str, kind: str) -> _Parts:
+    parts, position = _Parts(), 0
+    loose: list[str] = []
+    lowered = text.strip().lower()
+    if not lowered:
+        raise invalid_text(text, kind)
+    if lowered in ("infinity", "-infinity") and kind not in _CLOCKS:
+        raise _IsInfinite(-1 if lowered[0] == "-" else 1)
+    lowered = re.sub(r"(?<=\d)t(?=\d)", " ", lowered)                       # 2004-10-19T10:23
+    while position < len(lowered):
+        match = _FIELD.match(lowered, position)
+        if match is None:
+            raise invalid_text(text, kind)
+        position, field = match.end(), match.group()
+        match match.lastgroup:
+            case "clock" if parts.clock is None:
+                hours, minutes, *seconds = field.split(":")
+                parts.clock = _clock(hours, minutes, seconds[0] if seconds else "", text)
+            case "dashed" if parts.day is None and parts.year is None:
+                _dashed(parts, re.split(r"[-/.]", field), text, kind)
+            case "joined" if parts.day is None and parts.month is None:
+                _joined(parts, field, text, kind)
+            case "offset" if parts.offset is None and (
+                    parts.clock is not None or field[0] == "+" or lowered[match.start() - 1] == " "):
+                parts.offset = _offset(field, text)
+            case "number":
+                _number(parts, loose, field, text, kind)
+            case "word":
+                _word(parts, field, text, kind)
+            case "blank":
+                pass
+            case _:
+                raise invalid_text(text, kind)
+    for digits in loose:
+        if parts.month is None:
+            parts.month = int(digits)
+        elif parts.day is None and len(digits) <= 2:
+            parts.day = int(digits)
+        elif parts.year is None:
+            parts.year = _year(digits)
+        else:
+            raise invalid_text(text, kind)
+    return parts
+
+
+def _dashed(parts: _Parts, numbers: list[str], text: str, kind: str) -> None:
+    first, second, third = numbers
+    if len(first) >= 3:
+        parts.year, parts.month, parts.day = _year(first), int(second), int(third)
+    elif len(second) <= 2:
+        parts.month, parts.day, parts.year = int(first), int(second), _year(third)
+    else:
+        raise invalid_text(text, kind)
+
+
+def _joined(parts: _Parts, field: str, text: str, kind: str) -> None:
+    """1999-Jan-08, 08-Jan-1999, Jan-08-1999."""
+    pieces = re.findall(r"\d+|[a-z]+", field)
+    name = next(piece for piece in pieces if piece.isalpha())
+    numbers = [piece for piece in pieces if not piece.isalpha()]
+    if name not in MONTHS or len(numbers) != 2:
+        raise invalid_text(text, kind)
+    parts.month = MONTHS[name]
+    day, year = numbers if len(numbers[0]) <= 2 else reversed(numbers)
+    parts.day, parts.year = int(day), _year(year)
+
+
+def _number(parts: _Parts, loose: list[str], field: str, text: str, kind: str) -> None:
+    whole, point, fraction = field.partition(".")
+    is_free = parts.day is None and parts.year is None
+    if point and len(whole) == 4 and len(fraction) == 3 and is_free:
+        parts.year, parts.day_of_year = int(whole), int(fraction)           # 1999.008
+    elif len(whole) == 8 and not point and is_free:
+        parts.year, parts.month, parts.day = int(whole[:4]), int(whole[4:6]), int(whole[6:])
+    elif len(whole) == 6 and not point and is_free and kind != "time":
+        parts.year, parts.month, parts.day = _year(whole[:2]), int(whole[2:4]), int(whole[4:])
+    elif len(whole) == 6 and parts.clock is None:
+        parts.clock = _clock(whole[:2], whole[2:4], whole[4:] + point + fraction, text)
+    elif len(whole) == 4 and not point and parts.clock is None and (kind == "time" or parts.year is not None):
+        parts.clock = _clock(whole[:2], whole[2:], "", text)
+    elif point:
+        raise invalid_text(text, kind)
+    elif len(whole) >= 3 and parts.year is None:
+        parts.year = _year(whole)
+    else:
+        loose.append(whole)
+
+
+def _word(parts: _Parts, word: str, text: str, kind: str) -> None:
+    if word in MONTHS:
+        if parts.month is not None:
+            # _prepare() has put the month of "8 January" first, so this is a second month
+            raise invalid_text(text, kind)
+        parts.month = MONTHS[word]
+    elif word in ("am", "pm"):
+        parts.is_afternoon = word == "pm"
+    elif word in ("bc", "ad"):
+        parts.is_before_christ = word == "bc"
+    elif word in ("now", "today", "tomorrow", "yesterday", "epoch"):
+        parts.special = word
+    elif word == "allballs":
+        parts.clock, parts.offset = 0, 0
+    elif word.upper() in abbreviations():
+        parts.offset = int(abbreviations()[word.upper()][0].total_seconds())
+    elif word in _DAYS or word in _IGNORED:
+        pass
+    elif match := re.fullmatch(r"j(\d+)", word):
+        _set_date(parts, datetime.date.fromordinal(int(match.group(1)) - 1_721_425))
+    else:
+        try:
+            zone_named(word)
+        except InvalidParameterValue:
+            if "/" in word:
+                raise InvalidParameterValue(f'time zone "{word}" not recognized') from None
+            raise invalid_text(text, kind) from None
+        parts.zone = word
+
+
+def _set_date(parts: _Parts, date: datetime.date) -> None:
+    parts.year, parts.month, parts.day = date.year, date.month, date.day
+
+
+def _date(parts: _Parts, text: str, kind: str) -> datetime.date:
+    if parts.special is not None:
+        if parts.special == "epoch":
+            return datetime.date(1970, 1, 1)
+        here = context.current().now.astimezone(context.current().zone).date()
+        return here + datetime.timedelta({"tomorrow": 1, "yesterday": -1}.get(parts.special, 0))
+    if parts.day_of_year is not None and parts.year is not None:
+        try:
+            day = datetime.date(parts.year, 1, 1) + datetime.timedelta(parts.day_of_year - 1)
+        except (ValueError, OverflowError):
+            raise _out_of_range(text) from None
+        if parts.day_of_year < 1 or day.year != parts.year:
+            raise _out_of_range(text)
+        return day
+    if parts.year is None or parts.month is None or parts.day is None:
+        raise invalid_text(text, kind)
+    if parts.is_before_christ:
+        raise DatetimeOutOfRange(f'years before 1 are not supported: "{text}"')
+    try:
+        return datetime.date(parts.year, parts.month, parts.day)
+    except (ValueError, OverflowError):
+        raise _out_of_range(text) from None
+
+
+def _clock_of(parts: _Parts, text: str) -> int:
+    clock = parts.clock or 0
+    if parts.is_afternoon is not None:
+        if clock >= 13 * 3_600_000_000:
+            raise _out_of_range(text)
+        clock = clock % (12 * 3_600_000_000) + (12 * 3_600_000_000 if parts.is_afternoon else 0)
+    return clock
+
+
+def _prepare(text: str, kind: str) -> _Parts:
+    """Parses a text. A number before a month's name is the day: 8 Jan 1999. J2451187 is a Julian day."""
+    swapped = re.sub(r"^(\s*)(\d{1,2})\s+([A-Za-z]{3,9})\b(?!/)",
+                     lambda m: f"{m[1]}{m[3]} {m[2]}" if m[3].lower() in MONTHS else m[0], text)
+    if match := re.fullmatch(r"\s*[jJ](\d{1,8})\s*", text):
+        parts = _Parts()
+        try:
+            _set_date(parts, datetime.date.fromordinal(int(match.group(1)) - 1_721_425))
+        except (ValueError, OverflowError):
+            raise _out_of_range(text) from None
+        return parts
+    try:
+        return _parse(swapped, kind)
+    except QueryError as error:
+        if swapped != text:
+            raise type(error)(str(error).replace(swapped, text)) from None
+        raise
+
+
+def is_relative(text: str, type_: Type) -> bool:
+    """Whether the text of a moment, or of an array of moments, has another value each day, as "today" has."""
+    return (type_.kind in _MOMENTS and _RELATIVE.search(text) is not None) or (
+        type_.element is not None and is_relative(text, type_.element))
+
+
+def is_infinite(value: datetime.date) -> bool:
+    """Whether `value` is of core/values/infinite.py; programs pass other subclasses of Python's date, too."""
+    return value.__class__ is not datetime.datetime and value.__class__ is not datetime.date and hasattr(
+        value, "infinity")
+
+
+def at_midnight(day: datetime.date) -> datetime.datetime:
+    """An infinite date as a timestamp."""
+    from phantomdb.core.values.infinite import infinite
+    midnight: datetime.datetime = infinite(True, False, -1 if str(day)[0] == "-" else 1)
+    return midnight
+
+
+class _IsInfinite(Exception):
+    """The text says infinity. The argument is its sign."""
+
+
+def _infinite(infinity: _IsInfinite, *, has_clock: bool = False, has_zone: bool = False) -> Any:
+    from phantomdb.core.values.infinite import infinite
+    return infinite(has_clock, has_zone, infinity.args[0])
+
+
+def read_date(text: str) -> datetime.date:
+    try:
+        return _date(_prepare(text, "date"), text, "date")
+    except _IsInfinite as infinity:
+        day: datetime.date = _infinite(infinity)
+        return day
+
+
+def read_clock(text: str, kind: str = "time with time zone") -> tuple[int, int | None] | None:
+    """(microseconds of the day, seconds east of Greenwich or None); None: the text is "now"."""
+    parts = _prepare(text, kind)
+    if parts.special == "now":
+        return None
+    if parts.clock is None:
+        raise invalid_text(text, kind)
+    offset = parts.offset
+    if offset is None and parts.zone is not None:
+        local = context.current().now.astimezone(zone_named(parts.zone))
+        offset = round((local.utcoffset() or datetime.timedelta()).total_seconds())
+    return _clock_of(parts, text), offset
+
+
+def read_time(text: str) -> datetime.time:
+    reading = read_clock(text, "time")
+    if reading is None:
+        return context.current().now.astimezone(context.current().zone).time()
+    clock, _ = reading
+    if clock == MICROSECONDS_PER_DAY:
+        raise DatetimeOutOfRange(f'the time 24:00:00 is not supported: "{text}"')
+    return time_of(clock)
+
+
+def _local(text: str, kind: str) -> tuple[datetime.datetime, _Parts]:
+    parts = _prepare(text, kind)
+    if parts.special == "now":
+        return context.current().now.astimezone(context.current().zone).replace(tzinfo=None), parts
+    date = _date(parts, text, kind)
+    try:
+        return datetime.datetime.combine(date, datetime.time()) + datetime.timedelta(
+            microseconds=_clock_of(parts, text)), parts
+    except OverflowError:
+        raise DatetimeOutOfRange(f'timestamp out of range: "{text}"') from None
+
+
+def read_timestamp(text: str) -> datetime.datetime:
+    try:
+        local, parts = _local(text, "timestamp")
+    except _IsInfinite as infinity:
+        local = _infinite(infinity, has_clock=True)
+    return local
+
+
+def read_timestamptz(text: str) -> datetime.datetime:
+    try:
+        local, parts = _local(text, "timestamp with time zone")
+    except _IsInfinite as infinity:
+        moment: datetime.datetime = _infinite(infinity, has_clock=True, has_zone=True)
+        return moment
+    try:
+        if parts.special == "epoch":
+            return local.replace(tzinfo=datetime.UTC)
+        if parts.offset is not None:
+            return (local - datetime.timedelta(seconds=parts.offset)).replace(tzinfo=datetime.UTC)
+        zone = zone_named(parts.zone) if parts.zone is not None else context.current().zone
+        return in_utc(local, zone)
+    except OverflowError:
+        raise DatetimeOutOfRange(f'timestamp out of range: "{text}"') from None
+
+
+def in_utc(local: datetime.datetime, zone: datetime.tzinfo) -> datetime.datetime:
+    """The moment at which clocks in `zone` show `local`. As in PostgreSQL, the standard offset counts in the gap of a
+    change to summer time, and the later moment in the doubled hour."""
+    try:
+        before, after = local.replace(tzinfo=zone, fold=0), local.replace(tzinfo=zone, fold=1)
+        offsets = before.utcoffset() or datetime.timedelta(), after.utcoffset() or datetime.timedelta()
+        # the smaller offset, which is the standard one, gives the right moment in both cases
+        return (local - min(offsets)).replace(tzinfo=datetime.UTC)
+    except OverflowError:
+        raise DatetimeOutOfRange("timestamp out of range") from None
+
+
+def to_local(moment: datetime.datetime) -> datetime.datetime:
+    """What clocks in the session's zone show at `moment`."""
+    try:
+        local = moment.astimezone(context.current().zone)
+        if local.__class__ is datetime.datetime:             # not infinite; much faster than replace()
+            return datetime.datetime.combine(local, local.time())
+        return local.replace(tzinfo=None)
+    except OverflowError:
+        raise DatetimeOutOfRange("timestamp out of range") from None
+
+
+def time_of(clock: int) -> datetime.time:
+    """The time at `clock` microseconds since midnight, which are less than a day."""
+    seconds, microsecond = divmod(clock, 1_000_000)
+    return datetime.time(seconds // 3600, seconds // 60 % 60, seconds % 60, microsecond)
+
+
+def clock_of(time: datetime.time) -> int:
+    return ((time.hour * 60 + time.minute) * 60 + time.second) * 1_000_000 + time.microsecond
+
+
+# -------------------------------------------------------------------- as text
+
+def write_date(value: datetime.date) -> str:
+    if is_infinite(value):
+        return str(value)
+    return f"{value.year:04}-{value.month:02}-{value.day:02}"
+
+
+def write_time(value: datetime.time) -> str:
+    text = f"{value.hour:02}:{value.minute:02}:{value.second:02}"
+    return text + f".{value.microsecond:06}".rstrip("0") if value.microsecond else text
+
+
+def write_timestamp(value: datetime.datetime) -> str:
+    if is_infinite(value):
+        return str(value)
+    return f"{write_date(value)} {write_time(value.time())}"
+
+
+def write_timestamptz(value: datetime.datetime) -> str:
+    """In the session's time zone, with its offset at that moment."""
+    if is_infinite(value):
+        return str(value)
+    try:
+        local = value.astimezone(context.current().zone)
+    except OverflowError:
+        raise DatetimeOutOfRange("timestamp out of range") from None
+    return write_timestamp(local) + write_offset(round((local.utcoffset() or datetime.timedelta()).total_seconds()))
+
+
+def write_offset(seconds: int) -> str:
+    """`seconds` east of Greenwich."""
+    sign, seconds = "-" if seconds < 0 else "+", abs(seconds)
+    offset = f"{sign}{seconds // 3600:02}"
+    if seconds % 3600:
+        offset += f":{seconds // 60 % 60:02}"
+    if seconds % 60:
+        offset += f":{seconds % 60:02}"
+    return offset

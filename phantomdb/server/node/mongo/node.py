@@ -1,0 +1,119 @@
+"""The server as a connection of MongoDB's protocol needs it (frontends/document/wire/node.py): admission, leader and
+receipts."""
+from __future__ import annotations
+
+from collections.abc import Callable
+from hashlib import blake2b
+from typing import TYPE_CHECKING
+
+import bson
+
+from phantomdb.frontends.document.storage.sizes import OPTIONS
+from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
+from phantomdb.frontends.document.wire.node import Topology
+from phantomdb.protocol.errors import AnswerLost
+from phantomdb.server.admission.authentication import LOCAL
+from phantomdb.server.admission.client import Kind
+from phantomdb.server.node.mongo.relay import WireRelay
+from phantomdb.server.node.receipts import SESSION_BYTES, DriverReceipts
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.frontends.document.values import Document
+    from phantomdb.frontends.document.wire.messages import Request
+    from phantomdb.server.admission.client import Client
+    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.node.server_state import ServerState
+
+
+class WireNode:
+    """Belongs to one connection. What a client has sent encrypted is not forwarded, since it would travel in clear."""
+
+    def __init__(self, server: ServerState, client: Client, *, is_encrypted: bool) -> None:
+        self._server, self._client, self._is_encrypted = server, client, is_encrypted
+        self._relay = WireRelay()
+
+    @property
+    def _member(self) -> Member | None:
+        return None if self._server.home is None else self._server.home.member
+
+    @property
+    def has_keys(self) -> bool:
+        return not self._server.admission.keys.knows(LOCAL)
+
+    def topology(self) -> Topology | None:
+        if (member := self._member) is None:
+            return None
+        raft = member.node.raft
+        term, replica = raft.term, raft.leader               # in this order, a deposed leader cannot claim a new term
+        leader = member.identity.locations.get(replica)
+        return Topology([address for address, _ in member.clients()], None if leader is None else leader.client,
+                        replica == member.replica, term, len(raft.members.voters) // 2 + 1)
+
+    def require(self, *, reads_anywhere: bool) -> None:
+        if self._server.home is not None:
+            self._server.home.require(reads_anywhere=reads_anywhere)
+
+    def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
+        member = self._member
+        if member is None or member.runs_anywhere or self._is_encrypted or (leader := member.near_leader()) is None:
+            return None
+        return self._relay.ask(leader, request, login, lambda: member.near_leader() == leader, running)
+
+    def close(self) -> None:
+        self._relay.close()
+
+    # ---------------------------------------------------------------- admission
+
+    def log_in(self, key: str | None) -> Session:
+        """Raises Unauthorized or Overloaded."""
+        name, role, *_ = self._client.log_in(key)
+        session = self._server.database.session(user=name, role=role)
+        session.backend.protocol, session.backend.address = self._client.protocol, self._client.origin.address or ""
+        return session
+
+    def admit(self, name: str, work: Callable[[], bytes], running: Cancellation, *, is_statement: bool) -> bytes:
+        if self._client.is_closed:                           # interrupt() may have met the earlier cancellation
+            running.cancel()
+        return self._client.run(name, work, running, Kind.STATEMENT if is_statement else Kind.CONTROL)
+
+    def admit_at_once(self, work: Callable[[], bytes | None]) -> bytes | None:
+        client, replica = self._client, self._server.database.store.replica
+        is_known = client.caller is not None and (
+            client.origin.is_trusted or self._server.admission.keys.knows(client.caller))
+        answer = work() if is_known and (replica is None or replica.strict_ts()) else None
+        if answer is not None:
+            client.note_quick(1)
+        return answer
+
+    def open_transaction(self) -> Callable[[], None]:
+        return self._client.open_transaction().release
+
+    def on_removal(self, end: Callable[[str], None]) -> None:
+        server, caller = self._server, self._client.caller
+        if caller is not None and caller.key is not None:
+            server.admission.watchdog.on_removal(caller, lambda: server.submit(end, caller.name), "mongodb")
+
+    # ---------------------------------------------------------------- receipts
+
+    def _receipts(self, session: Session, name: bytes) -> DriverReceipts:
+        return DriverReceipts(self._server.database, session, blake2b(name, digest_size=SESSION_BYTES).digest(),
+                              MESSAGE_BYTES_MAX)
+
+    def newest_receipt(self, session: Session, name: bytes) -> int:
+        return self._receipts(session, name).newest
+
+    def run_once(self, session: Session, name: bytes, number: int, work: Callable[[], Document],
+                 failed: Callable[[BaseException], Document]) -> Document | None:
+        def kept(answer: Document) -> tuple[str, bytes]:
+            return "done", bson.encode(answer, codec_options=OPTIONS)
+
+        if self._server.sessions.is_sweep_due:
+            self._server.submit(self._server.sessions.sweep)
+        try:
+            _, answer = self._receipts(session, name).run(
+                number, lambda: kept(work()), lambda error: kept(failed(error)))
+        except AnswerLost:
+            return None
+        return bson.decode(answer, OPTIONS) if isinstance(answer, bytes) else dict(answer)   # format 2 kept a map

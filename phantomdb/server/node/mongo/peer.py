@@ -1,0 +1,254 @@
+"""One client of MongoDB's protocol or of a plug-in's: bytes go to the protocol's object, and its answers come back."""
+from __future__ import annotations
+
+import logging
+import threading
+from typing import TYPE_CHECKING, Protocol, cast
+
+from phantomdb.core.errors import LimitExceeded, PhantomError
+from phantomdb.core.errors.statements import StatementCancelled
+from phantomdb.core.support.stopping import waiting
+from phantomdb.server.admission.client import Client
+from phantomdb.server.node.sending import RECEIVED_BYTES, STRANGER_BYTES_MAX, UNREAD_BYTES, Sender
+
+if TYPE_CHECKING:
+    import socket
+
+    from phantomdb.core.frontends.interfaces import HostedFrontend, WireFrontend
+    from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.server.admission.client import Origin
+    from phantomdb.server.node.server_state import ServerState
+
+WAITING_BYTES = 1 << 20                  # buffered from a client while its request runs
+STREAMED_BYTES = 1 << 20                 # of a long answer that may be unread before its next part is made
+LOOK_S = 0.1                             # between two looks whether a request that waits so has been cancelled
+log = logging.getLogger("phantomdb.server")
+
+
+class Conversation(Protocol):
+    """A protocol's side of one connection. It passes each request through its Client."""
+
+    is_open: bool                        # False: the connection ends when the answers have been sent
+
+    @property
+    def has_more(self) -> bool:
+        """Whether receive(b"") has another request to answer."""
+
+    @property
+    def pending_bytes(self) -> int:
+        """How much it has of a request that is not complete."""
+
+    def receive(self, data: bytes) -> bytes:
+        """The bytes to send. An error ends the connection."""
+
+    def refusal(self, error: PhantomError) -> bytes:
+        """The answer to the request that is not complete, if the protocol has one."""
+
+    def answer_at_once(self, data: bytes) -> bytes | None:
+        """Called in the loop's thread between requests. None: the bytes are for receive()."""
+
+    def interrupt(self) -> None:
+        """Any thread may call this."""
+
+    def close(self) -> None: ...
+
+
+class WirePeer(Sender):
+    """`plugin` None: it speaks MongoDB's protocol. Methods are for the loop's thread unless they say otherwise."""
+
+    def __init__(self, server: ServerState, connection: socket.socket, origin: Origin,
+                 plugin: WireFrontend | HostedFrontend | None = None) -> None:
+        super().__init__(server, connection)
+        admission, self._plugin = server.admission, plugin
+        self._is_hosted = hasattr(plugin, "converse")
+        limits = admission.programs if plugin is None or self._is_hosted else admission.plugins
+        self.client = Client(admission, limits, "mongodb" if plugin is None else plugin.name, origin, self.hang_up)
+        self._quick_count = self._counted = 0                # answers without a thread, and how many the counters have
+        self._conversation: Conversation | None = None       # created with the first bytes
+        self._is_admitted = False
+        # The mutex guards what is below, too.
+        self._received = bytearray()
+        self._was_read = threading.Condition(self._mutex)
+        self._is_busy = False
+        self._is_stalled = False                             # waiting for the client to read its answers
+        self._is_ending = False                              # the last answer is on its way, and input is dropped
+
+    @property
+    def _is_running(self) -> bool:
+        return self._is_busy and not self._is_stalled
+
+    @property
+    def is_answering(self) -> bool:
+        return self._is_running and not self._is_ending
+
+    def read(self) -> bool:
+        """Also answers heartbeats."""
+        data = self.connection.recv(RECEIVED_BYTES)
+        with self._mutex:
+            if not data:
+                # A plug-in's client may close its output and then read, as netcat does. If it is gone altogether, the
+                # loop calls again in spite of the pause. A session of a hosted one ends at once, and its statement too.
+                awaits_answer = self._plugin is not None and not (self._is_hosted and self._is_admitted) and (
+                    not self.is_paused) and (self.is_answering or self.has_unsent)
+                if awaits_answer:
+                    self._set_paused(True)
+                return awaits_answer
+            conversation = None if self._is_busy or self._unsent or self._is_ending else self._conversation
+            if conversation is not None and self._answer_at_once(conversation, data):
+                return True
+        self.receive(data)
+        return True
+
+    def _answer_at_once(self, conversation: Conversation, data: bytes) -> bool:
+        """Under the mutex. False: the bytes need a thread."""
+        if (answer := conversation.answer_at_once(data)) is not None:
+            self._put(answer)
+        return answer is not None
+
+    def receive(self, data: bytes) -> None:
+        with self._mutex:
+            if self._is_ending or self._is_gone:
+                return
+            self._received += data
+            if self._is_busy:
+                if len(self._received) > WAITING_BYTES and not self.is_paused:
+                    self._set_paused(True)
+                return
+            self._is_busy = True
+        self._server.submit(self._work)
+
+    def wake(self) -> None:
+        """Lets the conversation send what it has. Any thread may call this."""
+        self.receive(b"")
+
+    def count_quick_calls(self) -> None:
+        """Any thread may call this."""
+        with self._mutex:
+            count, self._counted = self._quick_count - self._counted, self._quick_count
+        if count:
+            self.client.note_quick(count)
+
+    def flush(self) -> None:
+        super().flush()
+        with self._mutex:
+            self._was_read.notify()
+            goes_on = self._is_stalled and len(self._unsent) <= UNREAD_BYTES // 2
+            self._is_stalled = self._is_stalled and not goes_on
+            if self._is_ending and not self._unsent:
+                self.end_output()
+            self._resume()
+        if goes_on:
+            self._server.submit(self._work)
+
+    def _resume(self) -> None:
+        """Under the mutex."""
+        if self.is_paused and len(self._received) <= WAITING_BYTES:
+            self._set_paused(False)
+
+    def leave(self) -> None:
+        """The client is gone."""
+        with self._mutex:
+            self._is_gone = True
+            is_running = self._is_running
+        if is_running and self._conversation is not None:
+            self._conversation.interrupt()
+        self.connection.close()
+        self.count_quick_calls()
+        self.client.close()
+        if not is_running:
+            self._server.submit(self._close)
+
+    # ---------------------------------------------------------------- in a thread of the pool
+
+    def _work(self) -> None:
+        """Answer the received messages until none is left or the client has to read first."""
+        try:
+            conversation = self._conversation = self._conversation or self._begin()
+            answer = b""
+            while (data := self._next(conversation, answer, limit := self._limit())) is not None:
+                answer = conversation.receive(data)
+                self._note_login(answer)
+                if limit is not None and conversation.pending_bytes >= limit:
+                    raise LimitExceeded(f"a message may have at most {limit:,} bytes here")
+                if not conversation.is_open:
+                    self._finish(answer)
+                    return
+        except BaseException as error:
+            if not isinstance(error, PhantomError):
+                log.exception("connection", extra={"facts": {"protocol": self.client.protocol}})
+            self._finish(self._conversation.refusal(error) if self._conversation is not None and isinstance(
+                error, LimitExceeded) else b"")
+
+    def send_when_read(self, data: bytes, running: Cancellation | None) -> None:
+        """Sends a part of an answer, and waits until the client has read most of it. Raises StatementCancelled."""
+        self.send_bytes(data)
+        while True:
+            if running is not None:
+                running.check()
+            if self._is_gone:
+                raise StatementCancelled("the client is gone")
+            if len(self._unsent) <= STREAMED_BYTES:
+                return
+            with waiting(), self._was_read:
+                self._was_read.wait_for(lambda: len(self._unsent) <= STREAMED_BYTES, LOOK_S)
+
+    def _begin(self) -> Conversation:
+        """Not in the loop's thread: PyMongo takes long to load, and a plug-in may log in at once."""
+        if self._plugin is not None:
+            from phantomdb.server.node.plugins import PluginConversation
+            return PluginConversation(self._server, self.client, cast("WireFrontend", self._plugin))
+        from phantomdb.frontends.document.wire.connection import DocumentConnection
+        from phantomdb.server.node.mongo.node import WireNode
+        node = WireNode(self._server, self.client, is_encrypted=hasattr(self.connection, "cipher"))
+        return DocumentConnection(node.log_in, node)
+
+    def _limit(self) -> int | None:
+        """Of a message."""
+        limit = self.client.limits.message_bytes
+        return min(limit or STRANGER_BYTES_MAX, STRANGER_BYTES_MAX) if self.client.needs_key else limit
+
+    def _note_login(self, answer: bytes) -> None:
+        if self._is_admitted:
+            return
+        if self.client.caller is not None:
+            self._is_admitted = True
+            self._server.admit(self.connection)
+        elif answer and not self._is_hosted:
+            self._server.tolerate(self.connection)
+
+    def _next(self, conversation: Conversation, answer: bytes, limit: int | None) -> bytes | None:
+        """Send an answer, and return the bytes received meanwhile, as far as a message may reach. None means there is
+        nothing to do; the next message may then arrive before this returns."""
+        with self._mutex:
+            if answer:
+                self._put(answer)
+            is_gone, has_more = self._is_gone, conversation.has_more
+            self._is_busy = not is_gone and (bool(self._received) or has_more)
+            self._is_stalled = self._is_busy and len(self._unsent) > UNREAD_BYTES
+            data = None
+            if self._is_running:
+                size = 0 if has_more else len(self._received) if limit is None else limit - conversation.pending_bytes
+                data = bytes(self._received[:size])
+                del self._received[:size]
+            self._resume()
+        if is_gone:
+            self._close()
+        return data
+
+    def _finish(self, answer: bytes) -> None:
+        """Ends the connection after this answer. Input is read and dropped until the client closes, because the system
+        resets a connection that is closed with unread input, and the answer would be lost."""
+        with self._mutex:
+            self._put(answer)
+            self._is_ending = True
+            self._received.clear()
+            if not self._is_gone:
+                self._resume()
+                if not self._unsent:
+                    self.end_output()
+        self._server.expect_hello(self.connection)           # which limits how long that takes
+        self._close()                                        # it stays busy, so leave() does not close it again
+
+    def _close(self) -> None:
+        if self._conversation is not None:
+            self._conversation.close()
