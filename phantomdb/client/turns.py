@@ -26,7 +26,7 @@ class Turns:
 
     def __init__(self) -> None:
         self.left: Bounded[str, int] = Bounded(FUNCTIONS_MAX)
-        self.slow: set[str] = set()                          # others must not wait for these
+        self.slow: Bounded[str, bool] = Bounded(FUNCTIONS_MAX)   # by their last attempt; others must not wait for these
 
 
 class Attempts:
@@ -44,7 +44,7 @@ class Attempts:
             return None, False
         self._turns.left.put(self._name, left - 1)
         digest = hashlib.blake2b(self._name.encode(), digest_size=8).digest()
-        return int.from_bytes(digest, "big", signed=True), self._name not in self._turns.slow
+        return int.from_bytes(digest, "big", signed=True), not self._turns.slow.get(self._name, False)
 
     def __enter__(self) -> None:
         self._began_s = inf
@@ -55,7 +55,8 @@ class Attempts:
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
         now_s = time.monotonic()
-        if now_s - self._began_s > HOLD_MAX_S:
-            self._turns.slow.add(self._name)
+        is_slow = now_s - self._began_s > HOLD_MAX_S
+        if self._began_s < inf and is_slow != self._turns.slow.get(self._name, False):
+            self._turns.slow.put(self._name, is_slow)
         self._has_failed = True
         return isinstance(error, RetryableConflict) and now_s < self._deadline_s

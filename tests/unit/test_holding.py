@@ -4,19 +4,27 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
+from math import inf
 from typing import Any
 
 import pytest
 from server_tools import shared_database
 
 import phantomdb
+from phantomdb.client import turns
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage import transactions
 
 
+def set_hold_max(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
+    monkeypatch.setattr(transactions, "HOLD_MAX_S", seconds)
+    monkeypatch.setattr(turns, "HOLD_MAX_S", seconds)
+
+
 @pytest.fixture(params=["open", "connect"])
-def db(request: pytest.FixtureRequest) -> Iterator[Any]:
+def db(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+    set_hold_max(monkeypatch, inf)                           # a pause of the machine makes no function slow
     setup = "CREATE TABLE item (id integer PRIMARY KEY, n integer); INSERT INTO item VALUES (1, 0), (2, 0)"
     if request.param == "open":
         with phantomdb.open(":memory:") as database:
@@ -79,8 +87,7 @@ def test_a_row_that_would_be_new_waits(db: Any) -> None:
 
 
 def test_what_takes_long_holds_up_nobody(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(transactions, "HOLD_MAX_S", 0.0)
-    monkeypatch.setattr("phantomdb.client.turns.HOLD_MAX_S", 0.0)
+    set_hold_max(monkeypatch, 0.0)
     tries = []
 
     def work(txn: Any) -> None:
@@ -92,6 +99,22 @@ def test_what_takes_long_holds_up_nobody(db: Any, monkeypatch: pytest.MonkeyPatc
 
     db.run(work)
     assert len(tries) == 4 and rows(db) == [(1, 30), (2, 1)]
+
+
+def test_a_function_that_was_slow_once_holds_its_reads_when_it_is_fast_again(
+        db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    tries = []
+    with ThreadPoolExecutor(1) as pool:
+        def work(txn: Any) -> None:
+            tries.append(1)
+            set_hold_max(monkeypatch, 0.0 if len(tries) == 1 else inf)
+            txn.sql("SELECT n FROM item WHERE id = 1").fetchall()
+            other = pool.submit(db.sql, "UPDATE item SET n = n + 10 WHERE id = 1")
+            assert bool(wait([other], None if len(tries) < 3 else 0.1).done) == (len(tries) < 3)
+            txn.sql("UPDATE item SET n = n + 1 WHERE id = 2")
+
+        db.run(work)
+    assert len(tries) == 3 and rows(db) == [(1, 30), (2, 1)]
 
 
 def test_counters_under_statements_that_stand_alone(db: Any) -> None:

@@ -32,7 +32,7 @@ export async function connect(target: string): Promise<Database> {
 
 export class Database extends Speaker {
   private readonly turns = new Map<string, number>(); // the turns that each function has left
-  private readonly slow = new Set<string>(); // functions that others must not wait for
+  private readonly slow = new Set<string>(); // functions, by their last attempt; others must not wait for these
 
   /** @internal */
   constructor(private readonly pool: Pool) { super(); }
@@ -56,11 +56,12 @@ export class Database extends Speaker {
       if (left) this.turns.set(name, left - 1);
       const connection = await this.pool.take();
       const txn = new Transaction(connection);
-      const started = Date.now();
+      let started: number | undefined; // the wait for its turn does not make a function slow
       let committed: { result: T } | undefined; // set once the commit is sent
       try {
         const turn = left ? [lockOf(name), !this.slow.has(name)] : [];
         await connection.call("begin", [options.isolation ?? "serializable", ...turn]);
+        started = Date.now();
         const result = await work(txn);
         txn.end();
         committed = { result };
@@ -79,7 +80,7 @@ export class Database extends Speaker {
         else this.turns.set(name, TURNS);
         if (Date.now() > deadline) throw error;
       } finally {
-        if (Date.now() - started > HOLD_MS) this.slow.add(name);
+        if (started !== undefined) this.slow[Date.now() - started > HOLD_MS ? "add" : "delete"](name);
         this.pool.giveBack(connection);
       }
     }

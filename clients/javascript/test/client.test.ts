@@ -11,7 +11,7 @@ import { Router } from "zeromq";
 import { connect, Interval, ObjectId, PhantomError, type Database, type Timestamp } from "../src/index.js";
 import { Connection } from "../src/connection.js";
 import { decode, encode } from "../src/values.js";
-import { newFolder, serve, type Server } from "./server.js";
+import { newFolder, serve, subscribe, type Server } from "./server.js";
 
 let folder: string;
 let server: Server;
@@ -185,7 +185,8 @@ test("transactions", async () => {
   assert.equal(await db.collection("note").countDocuments(), 1);
 });
 
-test("conflicts do not reach the user, and take few tries", async () => {
+test("conflicts do not reach the user, and take few tries", async (context) => {
+  context.mock.method(Date, "now", () => 0); // a pause of the machine makes no function slow
   let tries = 0;
   await db.sql("CREATE TABLE counter (id integer PRIMARY KEY, n integer)");
   await db.sql("INSERT INTO counter VALUES (1, 0)");
@@ -203,14 +204,29 @@ test("conflicts do not reach the user, and take few tries", async () => {
   assert.ok(tries < 200 * 1.05, `${tries} tries`);
 });
 
+test("a function that was slow once holds its reads when it is fast again", async (context) => {
+  await db.sql("CREATE TABLE pair (id integer PRIMARY KEY, n integer); INSERT INTO pair VALUES (1, 0), (2, 0)");
+  let now = Date.now(), tries = 0, other: Promise<unknown> | undefined;
+  context.mock.method(Date, "now", () => now);
+  await db.transaction(async (txn) => {
+    if (++tries === 1) now += 2000;
+    await txn.sql("SELECT n FROM pair WHERE id = 1");
+    other = db.sql("UPDATE pair SET n = n + 1 WHERE id = 1");
+    if (tries < 3) await other;
+    else assert.equal(await Promise.race([other, sleep(100, "waits")]), "waits");
+    await txn.sql("UPDATE pair SET n = n + 1 WHERE id = 2");
+  });
+  await other;
+  assert.deepEqual((await db.sql("SELECT n FROM pair ORDER BY id")).values, [[3], [1]]);
+});
+
 test("subscriptions", async () => {
   await db.sql("CREATE TABLE bird (id integer PRIMARY KEY, name text)");
   await db.sql("INSERT INTO bird VALUES (1, 'wren'), (2, 'owl')");
   const live = db.live<{ name: string }>("SELECT name FROM bird ORDER BY name");
   const changes = db.changes(["bird"]);
   assert.deepEqual((await live.next()).value!.rows, [{ name: "owl" }, { name: "wren" }]);
-  const next = changes.next(); // it begins with what is committed from here on
-  await sleep(200);
+  const { first: next } = await subscribe(changes);
   await db.sql("UPDATE bird SET name = 'robin' WHERE id = 2");
   assert.deepEqual((await live.next()).value!.rows, [{ name: "robin" }, { name: "wren" }]);
   assert.deepEqual((await next).value!.changes, [
@@ -219,8 +235,7 @@ test("subscriptions", async () => {
   await changes.return();
 
   const events = db.watch("event", [{ $match: { operationType: "insert" } }]);
-  const event = events.next();
-  await sleep(200);
+  const { first: event } = await subscribe(events);
   await db.collection("event").insertOne({ _id: 1, n: 2 });
   assert.deepEqual((await event).value!.fullDocument, { _id: 1, n: 2 });
   await events.return();
@@ -253,7 +268,7 @@ test("an encrypted connection", async () => {
 test("a server that was killed and started again is no concern", async () => {
   await db.sql("CREATE TABLE kept (id integer PRIMARY KEY)");
   const changes = db.changes(["kept"]);
-  const change = changes.next();
+  const { first: change } = await subscribe(changes);
   let tries = 0;
   const transaction = db.transaction(async (txn) => {
     await txn.sql("INSERT INTO kept VALUES (1)");

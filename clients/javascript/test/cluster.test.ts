@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Connection } from "../src/connection.js";
 import { lost } from "../src/errors.js";
 import { connect, type Database } from "../src/index.js";
-import { cluster, newFolder, serve, settled, type Server } from "./server.js";
+import { cluster, newFolder, serve, settled, subscribe, type Server } from "./server.js";
 
 const GUARD = { timeout: 120_000 };
 const servers: Server[] = [];
@@ -65,7 +65,7 @@ for (const [name, change] of Object.entries(changes)) {
     await db.sql(`CREATE TABLE ${name} (n integer)`);
     const batches = db.changes([name]), events = db.watch(`${name}_notes`), live = db.live(`SELECT n FROM ${name}`);
     await live.next();
-    const pending = [batches.next(), events.next(), live.next()] as const;
+    const pending = [(await subscribe(batches)).first, (await subscribe(events)).first, live.next()] as const;
     let count = 0, longest = 0, tries = 0, isDone = false;
     const writers = [1, 2, 3].map(async () => {
       for (let before = Date.now(); !isDone; before = Date.now(), await sleep(5)) {

@@ -3,8 +3,12 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+
+import { Connection } from "../src/connection.js";
+import type { Subscription } from "../src/index.js";
 
 export interface Server {
   url: string;
@@ -58,4 +62,20 @@ export async function settled(servers: Server[]): Promise<Server> {
       return servers.find(({ url }) => url.endsWith(leader.address))!;
     }
   }
+}
+
+/** Asks for the first item, and returns once the server has the subscription: it gets all commits from then on. */
+export async function subscribe<T>(items: Subscription<T>): Promise<{ first: ReturnType<Subscription<T>["next"]> }> {
+  const call = Connection.prototype.call;
+  type Given = Parameters<typeof call>;
+  let isSubscribed = false;
+  const spy = mock.method(Connection.prototype, "call", async function (this: Connection, ...given: Given) {
+    const answer = await call.apply(this, given);
+    isSubscribed ||= given[0] === "subscribe";
+    return answer;
+  });
+  const first = items.next();
+  while (!isSubscribed) await Promise.race([first, sleep(2)]);
+  spy.mock.restore();
+  return { first };
 }
