@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import plans
@@ -301,10 +302,11 @@ def test_timeout(executor: VectorExecutor) -> None:
     assert run(executor, project(DUAL, 1), cancel=Cancellation(60)).fetchall() == [(1,)]
 
 
-def test_a_timeout_counts_for_a_streamed_result_too(executor: VectorExecutor) -> None:
-    result = run(executor, series(600_000), cancel=Cancellation(2), is_streamed=True)
+def test_a_timeout_counts_for_a_streamed_result_too(executor: VectorExecutor, monkeypatch: pytest.MonkeyPatch) -> None:
+    result = run(executor, series(600_000), cancel=Cancellation(3600), is_streamed=True)
     assert len(executor._idle) == 0
-    time.sleep(2.1)
+    monkeypatch.setattr(sys.modules[Cancellation.__module__], "time",
+                        SimpleNamespace(monotonic=lambda: time.monotonic() + 3600))
     with pytest.raises(StatementTimeout):
         while result.fetchmany(100_000):
             pass

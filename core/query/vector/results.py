@@ -145,6 +145,7 @@ class VectorResult(ArrowRows):
             return None
 
         def read() -> pa.RecordBatch | None:
+            self._watch.cancellation.check()                 # the watchdog may be later than this reader
             try:
                 return reader.read_next_batch()
             except StopIteration:
