@@ -123,18 +123,16 @@ def test_a_deadlock_ends_with_one_starting_again(tmp_path: Path) -> None:
                 nonlocal attempts
                 attempts += 1
                 for key in (first, second):
-                    txn.kv.put(key, b"%d" % (int(txn.kv.get_for_update(key) or 0) + 1))
+                    txn.kv.put(key, b"%d" % (int(txn.kv.get_for_update(key, timeout_s=120) or 0) + 1))
                     if key == first and attempts == 1:
-                        met.wait(10)
+                        met.wait(120)
 
             def call() -> int:
-                db.run(both)
+                db.run(both, timeout_s=60)                   # no second attempt if only the time limit ends the wait
                 return attempts
             return call
 
-        began = time.monotonic()
         attempts = run_together([cross(b"a", b"b"), cross(b"b", b"a")])
-        assert time.monotonic() - began < 5, "it was the timeout that ended it"
         assert sum(attempts) >= 3
         assert db.kv.multi_get([b"a", b"b"]) == [b"2", b"2"]
 

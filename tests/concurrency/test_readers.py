@@ -230,7 +230,7 @@ def test_closing_one_handle_in_another_thread(tmp_path: Path) -> None:
                     pass
 
             def close(snapshot: Any = snapshot, closing: threading.Event = closing) -> None:
-                assert closing.wait(10)
+                assert closing.wait(120)
                 snapshot.close()
 
             run_together([read, read, close])

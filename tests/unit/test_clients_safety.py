@@ -228,11 +228,12 @@ def test_a_stranger_may_send_little(served: Served) -> None:
 
 
 def test_a_silent_stranger_is_let_go(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server_state, "STRANGER_S", 0.2)
     with served.connect(served.near) as db:
+        monkeypatch.setattr(server_state, "STRANGER_S", 0.2)
         for beginning in (b"", frames.greeting(), frames.greeting() + frames.ready(b"DEALER"), b"\0"):
-            with closing(socket.create_connection(served.near, 10)) as line:
-                line.sendall(beginning)
+            with closing(socket.create_connection(served.near, 120)) as line:
+                with suppress(ConnectionError):              # after a pause of the machine it is gone already
+                    line.sendall(beginning)
                 assert is_ended(line)
         assert db._connection().transport is not None
         before = db._connection().transport

@@ -194,7 +194,7 @@ def test_watch_gives_batches_in_order(db: phantomdb.Database) -> None:
 
 def test_watch_is_live(db: phantomdb.Database) -> None:
     got: list[Batch] = []
-    feed = db.watch(timeout_s=5)
+    feed = db.watch(timeout_s=120)
 
     def consume() -> None:
         for batch in feed:
@@ -233,7 +233,7 @@ def test_a_feed_misses_nothing_that_is_committed_while_it_begins(opened: Opener,
         thread.start()
     try:
         for _ in range(40):
-            feed = db.watch(timeout_s=5)
+            feed = db.watch(timeout_s=120)
             seen = {key for key, _ in db.kv.scan()}
             for _ in range(3):
                 seen.update(change.key for change in next(feed).changes)
@@ -294,7 +294,7 @@ def test_a_feed_waits_for_commits_that_wait_for_their_sync(small: dict[str, Any]
             writers[-1].start()
         time.sleep(0.2)
         threading.Timer(0.2, disk.go_on.set).start()
-        feed = db.watch(timeout_s=1)
+        feed = db.watch(timeout_s=0)                             # it is read when all have committed
         seen = {key for key, _ in db.kv.scan()}
         disk.go_on.set()
         for thread in writers:

@@ -340,7 +340,7 @@ def test_close_ends_an_ingest_under_way() -> None:
     def slow() -> Iterator[tuple[bytes, bytes]]:
         yield from some_pairs(range(5000))
         begun.set()
-        closing.wait(10)
+        closing.wait(120)
         while not db.store.is_closed:
             pass
         yield b"z", b"z"
@@ -353,7 +353,7 @@ def test_close_ends_an_ingest_under_way() -> None:
 
     thread = threading.Thread(target=work)
     thread.start()
-    begun.wait(10)
+    begun.wait(120)
     closing.set()
     db.close()
     thread.join(120)

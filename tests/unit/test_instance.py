@@ -216,7 +216,7 @@ def test_closing_goes_on_after_ctrl_c(tmp_path: Path, delay_s: float) -> None:
     try:
         thread.start()
         db.close()
-        time.sleep(2)
+        time.sleep(120)                                      # until the signal comes
     except KeyboardInterrupt:
         pass
     thread.join()

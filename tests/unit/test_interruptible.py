@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from waiting import until
 
 import phantomdb
 from phantomdb.core.support import interruptible
@@ -63,8 +64,13 @@ def test_calls_of_a_handler(alarm: None) -> None:
     del alarm
     seen = []
     signal.signal(signal.SIGALRM, lambda _number, _frame: seen.append(interruptible.call(lambda: 5, lambda: None)))
-    signal.setitimer(signal.ITIMER_REAL, 0.05)
-    assert interruptible.call(lambda: time.sleep(0.3) or 6, lambda: None) == 6
+
+    def wait_for_the_handler() -> int:
+        signal.setitimer(signal.ITIMER_REAL, 0.05)
+        until(lambda: seen)
+        return 6
+
+    assert interruptible.call(wait_for_the_handler, lambda: None) == 6
     assert seen == [5]
     with pytest.raises(ZeroDivisionError):
         interruptible.call(lambda: 1 // 0, lambda: None)

@@ -2,9 +2,9 @@
 from __future__ import annotations
 
 import datetime
-import time
 
 import pytest
+from waiting import until
 
 import phantomdb
 
@@ -13,24 +13,27 @@ def test_documents_expire_by_the_clock_of_the_transaction() -> None:
     with phantomdb.open(":memory:") as db:
         login = db.collection("login")
         login.create_index("seen", expireAfterSeconds=1)
-        login.insert_one({"_id": 1, "seen": datetime.datetime.now(datetime.UTC)})
-        with db.transaction() as transaction:
-            inside = transaction.collection("login")
-            assert inside.count_documents({}) == 1
-            time.sleep(1.2)
-            assert login.count_documents({}) == 0
-            assert inside.count_documents({}) == 1 and inside.find_one({"_id": 1}) is not None
-            assert transaction.sql("SELECT count(*) FROM login").fetchone() == (1,)
+        while True:
+            login.replace_one({"_id": 1}, {"seen": datetime.datetime.now(datetime.UTC)}, upsert=True)
+            with db.transaction() as transaction:
+                inside = transaction.collection("login")
+                found = inside.count_documents({})
+                if login.count_documents({}) == 0:           # the machine has paused for that second
+                    continue
+                until(lambda: login.count_documents({}) == 0)
+                assert found == inside.count_documents({}) == 1 and inside.find_one({"_id": 1}) is not None
+                assert transaction.sql("SELECT count(*) FROM login").fetchone() == (1,)
+                return
 
 
 def test_rows_that_have_expired_since_are_there_in_the_past() -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE login (id integer PRIMARY KEY, seen timestamptz)")
         db.sql("CREATE INDEX login_seen ON login (seen) WITH (expire_after = '1 second')")
-        db.sql("INSERT INTO login VALUES (1, now()), (2, now() - interval '1 minute')")
-        moment = db.timestamp
-        time.sleep(1.2)
-        assert db.sql("SELECT id FROM login").fetchall() == []
+        while not db.sql("SELECT id FROM login").fetchall():     # again if the machine has paused for that second
+            db.sql("TRUNCATE login; INSERT INTO login VALUES (1, now()), (2, now() - interval '1 minute')")
+            moment = db.timestamp
+        until(lambda: db.sql("SELECT id FROM login").fetchall() == [])
         assert db.sql(f"SELECT id FROM login AS OF SYSTEM TIME '{moment}'").fetchall() == [(1,)]
 
 

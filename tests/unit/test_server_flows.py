@@ -191,16 +191,16 @@ def test_transactions_have_a_limit() -> None:
 # -------------------------------------------------------------------- connections
 
 def connected(client: Client, text: bytes) -> socket.socket:
-    made = socket.create_connection((client.base_url.host, client.base_url.port or 0), timeout=10)
+    made = socket.create_connection((client.base_url.host, client.base_url.port or 0), timeout=120)
     made.sendall(text)
     return made
 
 
 def test_bodies_that_are_slow_cut_or_too_large() -> None:
     head = b"POST /sql HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n"
-    with served("", body_timeout_s=0.3, body_bytes_max=1000) as client:
-        with connected(client, head + b"{") as slow:
-            assert slow.recv(1000).startswith(b"HTTP/1.1 408")
+    with served("", body_timeout_s=0.3) as client, connected(client, head + b"{") as slow:
+        assert slow.recv(1000).startswith(b"HTTP/1.1 408")
+    with served("", body_bytes_max=1000) as client:
         connected(client, head + b"{").close()
         assert client.post("/sql", json={"sql": "x" * 2000}).status_code == 413
         assert client.rows("SELECT 1") == [[1]]

@@ -164,19 +164,23 @@ def test_a_scan_stops(narrow: phantomdb.Database, monkeypatch: pytest.MonkeyPatc
     narrow.sql("CREATE TABLE t (id int PRIMARY KEY, a int)")
     narrow.sql("INSERT INTO t SELECT i, i FROM generate_series(1, 200000) AS s(i)")
     go = threading.Event()
-    monkeypatch.setattr(table_reading.TableReading, "_reader", lambda reading, columns: _Slow(ArrowReader(
-        reading.rows.space.scan(*reading.range), table_reading.ID_BYTES, reading.layout.keys.codec,
-        reading.layout.record_codec, columns, 10_000), go))
+    readers: list[_Slow] = []
+
+    def read_in_20_batches(reading: table_reading.TableReading, columns: Any) -> _Slow:
+        readers.append(_Slow(ArrowReader(reading.rows.space.scan(*reading.range), table_reading.ID_BYTES,
+                                         reading.layout.keys.codec, reading.layout.record_codec, columns, 10_000), go))
+        return readers[-1]
+
+    monkeypatch.setattr(table_reading.TableReading, "_reader", read_in_20_batches)
     for size in (0, 1 << 30):
         monkeypatch.setattr(table_reading, "EAGER_BYTES", size)
         go.clear()
         connection = phantomdb.dbapi.connect(narrow, autocommit=True)
         interrupting = threading.Thread(target=_interrupt, args=(connection, go))
         interrupting.start()
-        started = time.monotonic()
         with pytest.raises(phantomdb.dbapi.OperationalError) as caught:
             connection.execute("SELECT sum(a) FROM t").fetchall()
-        assert isinstance(caught.value.__cause__, StatementCancelled) and time.monotonic() - started < 4
+        assert isinstance(caught.value.__cause__, StatementCancelled) and readers[-1].batch_count < 15
         interrupting.join()
         connection.execute("SET statement_timeout = 400")
         with pytest.raises(phantomdb.dbapi.OperationalError) as caught:
@@ -196,7 +200,7 @@ class _Slow:
     """A reader that takes its time."""
 
     def __init__(self, reader: Any, go: threading.Event) -> None:
-        self.reader, self.go = reader, go
+        self.reader, self.go, self.batch_count = reader, go, 0
         self.close = reader.close
 
     def __arrow_c_schema__(self) -> object:
@@ -204,6 +208,7 @@ class _Slow:
 
     def __iter__(self) -> Iterator[Any]:
         for batch in self.reader:
+            self.batch_count += 1
             self.go.set()
             time.sleep(0.3)
             yield batch

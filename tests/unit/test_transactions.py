@@ -34,10 +34,10 @@ def test_run_gives_up_after_its_time(db: phantomdb.Database) -> None:
         txn.kv.put(b"a", (txn.kv.get(b"a") or b"") + b"x")
         db.kv.put(b"a", b"")
 
-    began = time.monotonic()
+    tries = []
     with pytest.raises(RetryableConflict):
-        db.run(function, timeout_s=0.2)
-    assert time.monotonic() - began < 5
+        db.run(lambda txn: (tries.append(1), function(txn), time.sleep(0.05)), timeout_s=0.2)
+    assert 1 <= len(tries) <= 4
 
 
 def test_run_does_not_hide_other_errors(db: phantomdb.Database) -> None:
