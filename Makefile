@@ -23,22 +23,33 @@ INSTALL := $(PIP) install -q -c $(LOCK)
 # Under a checked build only what runs the engine.
 ENGINE_TESTS := --ignore=tests/test_packaging.py
 DURATIONS := --durations=10 --durations-min=0.5
+# $(call tests,FOLDER,NAMES) is tests/FOLDER/test_NAME.py for each name.
+tests = $(patsubst %,tests/$(1)/test_%.py,$(2))
 # Tests for both ends of the ranges in pyproject.toml: they reach each package that the product needs.
-RANGE_TESTS := $(patsubst %,tests/unit/test_%.py,arrow cli document functions_basic graphql_* import_export \
-  server server_graphql sql_queries table vector)
+RANGE_TESTS := $(call tests,cli,commands import_export) $(call tests,core/_ext/rows,arrow) \
+  $(call tests,core/_ext/storage,table) $(call tests,core/_ext/values,document) \
+  $(call tests,core/query/functions,basic) $(call tests,core/query/vector,executor) \
+  $(call tests,frontends/graphql,collections connections lazy lifting mutations names nodes objects queries relations \
+  requests subscriptions) $(call tests,frontends/sql,queries) $(call tests,server,server) \
+  $(call tests,server/graphql,transports)
 # Tests that CI runs a second time, with all fast paths off: each language, through each way in.
-SHORTCUT_TESTS := tests/sql/test_routine_sessions.py tests/documents/test_semantics.py \
-  tests/documents/test_longs.py tests/client/test_values_alike.py \
-  $(patsubst %,tests/unit/test_%.py,clients_parity dbapi document graphql_mutations graphql_queries mongo sql_changes \
-  sql_collections triggers)
+SHORTCUT_TESTS := $(call tests,client,parity values_alike) $(call tests,core/_ext/values,document) \
+  $(call tests,dbapi,dbapi) $(call tests,frontends/document,longs pymongo semantics) \
+  $(call tests,frontends/graphql,mutations queries) $(call tests,frontends/sql,changes collections) \
+  $(call tests,frontends/sql/routines,sessions triggers)
 # Tests that run once more with every table spread over two groups: a sample in CI, and all in test-long.
-SPREAD_SAMPLE := tests/concurrency/test_hermitage.py tests/documents/test_semantics.py \
-  $(patsubst %,tests/unit/test_%.py,graphql_mutations references sql_locking triggers)
-SPREAD_TESTS := $(SPREAD_SAMPLE) tests/sql tests/graphql tests/postgresql/test_recorded_answers.py \
-  tests/postgresql/test_answers.py tests/conformance/test_sqllogictest.py tests/concurrency/test_read_committed.py \
-  $(patsubst %,tests/unit/test_%.py,copy document document_collections document_plans document_stages document_updates \
-  graphql_queries graphql_relations graphql_subscriptions history live sql_alter_type sql_changes sql_collections \
-  sql_definitions sql_queries)
+SPREAD_SAMPLE := $(call tests,concurrency,hermitage) $(call tests,core/catalog,references) \
+  $(call tests,frontends/document,semantics) $(call tests,frontends/graphql,mutations) \
+  $(call tests,frontends/sql,locking) $(call tests,frontends/sql/routines,triggers)
+SPREAD_TESTS := $(SPREAD_SAMPLE) $(call tests,concurrency,read_committed) $(call tests,conformance,sqllogictest) \
+  $(call tests,core/_ext/values,document) $(call tests,core/files,copy) $(call tests,core/query,live) \
+  $(call tests,core/storage,history) $(call tests,docs,notes_example) \
+  $(call tests,frontends/document,collections updates) $(call tests,frontends/document/pipelines,plans stages) \
+  $(call tests,frontends/graphql,enums functions increments queries relations roles subscriptions views) \
+  $(call tests,frontends/sql,changes collections compiled_state context_queries control deep_statements live_links \
+  order_by_index past_joins pgcrypto queries replanning scanning_updates spellings whole_rows) \
+  $(call tests,frontends/sql/definitions,alter_type statements) \
+  $(call tests,frontends/sql/routines,callers names sessions stored) $(call tests,postgresql,answers recorded_answers)
 RANGE_TOOLS := httpx hypothesis pytest pytest-xdist
 # Tests go to all processors, but for those with threads of their own. `lint` has run its own two.
 PARALLEL := -n logical --dist worksteal --ignore=tests/concurrency --ignore=tests/test_tidy.py \

@@ -14,7 +14,7 @@ from phantomdb.frontends.document.updates import operators
 PAGE = Path(__file__).with_name("documents.md")
 MARK = "## What is there\n"
 INTRODUCTION = """
-Made by `python docs/make_documents.py` from the tables in `frontends/document`; `tests/unit/test_document_page.py`
+Made by `python docs/make_documents.py` from the tables in `frontends/document`; `tests/docs/test_document_page.py`
 fails when it is out of date. Each name has a test: `tests/unit/test_document_*.py` fail where one has no example.
 """
 

@@ -43,7 +43,7 @@ HTTP_TABLE = table(["status", "`code`", "meaning"], [
 
 PAGE = f"""# Errors
 
-Made by `python docs/make_errors.py`; `tests/unit/test_docs.py` fails when it is out of date.
+Made by `python docs/make_errors.py`; `tests/docs/test_docs.py` fails when it is out of date.
 
 All classes are in `phantomdb.errors`, and derive from `PhantomError`. `code` is stable across releases, so test and log
 that, not the message. `retry` says whether the same call may succeed when it is repeated. A name in brackets is the

@@ -8,7 +8,7 @@ from phantomdb.server import ServerOptions
 
 PAGE = f"""# Options
 
-Made by `python docs/make_options.py`; `tests/unit/test_docs.py` fails when it is out of date. On the command line
+Made by `python docs/make_options.py`; `tests/docs/test_docs.py` fails when it is out of date. On the command line
 `block_cache_bytes` is `--block-cache-bytes`.
 
 ## A database

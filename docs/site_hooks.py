@@ -12,7 +12,7 @@ ROOT = Path(__file__).resolve().parent.parent
 # Files outside docs/, and their names in the site. The example's page would take the place of its README.
 OUTSIDE = {"README.md": "index.md", "CHANGELOG.md": "changelog.md", "CONTRIBUTING.md": "contributing.md",
            "SECURITY.md": "security.md", "LICENSE": "license.txt", "clients/javascript/README.md": "node.md",
-           "tests/vectors/protocol.json": "protocol.json",
+           "tests/protocol/protocol.json": "protocol.json",
            "docs/examples/notes/index.html": "examples/notes/index.html.txt"}
 ORIGINS = {name: path for path, name in OUTSIDE.items()}
 LINK = re.compile(r"(?<=\]\()[\w./-]+(?=[#)])")

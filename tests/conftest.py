@@ -1,11 +1,12 @@
-"""Settings all tests share."""
+"""Settings and fixtures that all tests share."""
 from __future__ import annotations
 
 import os
 import signal
 import sys
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 # Compiled modules are kept, whatever the surroundings say: tests start hundreds of processes, and each would compile
 # everything anew.
@@ -15,8 +16,10 @@ sys.dont_write_bytecode = False
 import pytest  # noqa: E402
 from hypothesis import HealthCheck, settings  # noqa: E402
 
+import phantomdb  # noqa: E402
+
 if TYPE_CHECKING:
-    from released import Release
+    from tests.support.released import Release
 
 # Timings never decide a test: a slow machine is not a bug. `make test` draws the same examples every time; other runs
 # draw new ones and keep what failed in .hypothesis.
@@ -27,6 +30,13 @@ settings.register_profile("long", deadline=None, suppress_health_check=_relaxed,
                           stateful_step_count=200)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "default"))
 
+SMALL: dict[str, Any] = {
+    "memtable_bytes": 256 << 10, "table_bytes": 64 << 10, "block_bytes": 512, "log_segment_bytes": 64 << 10,
+    "value_file_bytes": 64 << 10, "level0_compaction_count": 2, "retention_s": 0, "block_cache_bytes": 1 << 20,
+    "value_threshold_bytes": 64, "durability": "none",
+}
+Opener = Callable[..., phantomdb.Database]
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--spread", action="store_true", help="spread every table over groups in this process")
@@ -34,20 +44,20 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("--spread"):
-        from spread_everything import spread_everything
+        from tests.support.spread_everything import spread_everything
         spread_everything(pytest.MonkeyPatch())
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if config.getoption("--spread"):
-        from spread_everything import skip_what_needs_the_root
+        from tests.support.spread_everything import skip_what_needs_the_root
         skip_what_needs_the_root(items)
 
 
 @pytest.fixture(scope="session")
 def released() -> Release:
     """The newest released commit, built. For long tests."""
-    from released import built
+    from tests.support.released import built
     return built()
 
 
@@ -57,3 +67,28 @@ def ctrl_c() -> Iterator[None]:
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
     yield
     signal.signal(signal.SIGINT, before)
+
+
+@pytest.fixture
+def small() -> dict[str, Any]:
+    """Options under which little data makes many tables."""
+    return SMALL
+
+
+@pytest.fixture
+def opened(tmp_path: Path) -> Iterator[Opener]:
+    """Opens the test's database with small options, and closes what is open at the end."""
+    databases: list[phantomdb.Database] = []
+
+    def make(**options: Any) -> phantomdb.Database:
+        databases.append(phantomdb.open(tmp_path / "db", **{**SMALL, **options}))
+        return databases[-1]
+
+    yield make
+    for database in databases:
+        database.close()
+
+
+@pytest.fixture
+def db(opened: Opener) -> phantomdb.Database:
+    return opened()

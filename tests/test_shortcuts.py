@@ -11,12 +11,12 @@ from typing import Any, get_args
 
 import httpx
 import pytest
-from relays import Served
 
 import phantomdb
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.support.shortcuts import SWITCH, Reason
 from phantomdb.server import application
+from tests.support.server.relays import Served
 
 BY_KEY = "SELECT name FROM ware WHERE id = ?"
 

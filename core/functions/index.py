@@ -2,7 +2,7 @@
 
 Modules are named from phantomdb.core; those of query.functions stand above the catalog, and register like a plug-in.
 The order of the modules decides between overloads of one name that fit equally well. Add every new function here;
-tests/unit/test_functions_page.py checks it.
+tests/docs/test_functions_page.py checks it.
 """
 from __future__ import annotations
 

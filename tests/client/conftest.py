@@ -5,7 +5,8 @@ from collections.abc import Iterator
 from contextlib import closing
 
 import pytest
-from relays import Relay, Served
+
+from tests.support.server.relays import Relay, Served
 
 
 @pytest.fixture

@@ -5,7 +5,6 @@ from contextlib import closing
 from typing import Any
 
 import pytest
-from relays import Served
 
 import phantomdb
 from phantomdb import dbapi
@@ -13,6 +12,7 @@ from phantomdb.core import errors
 from phantomdb.core.errors import statements as query_errors
 from phantomdb.protocol.errors import described, error_of
 from phantomdb.protocol.values import packed, unpacked
+from tests.support.server.relays import Served
 
 KINDS = [kind for module in (errors, query_errors) for kind in vars(module).values()
          if isinstance(kind, type) and issubclass(kind, errors.PhantomError) and kind.__module__ == module.__name__]

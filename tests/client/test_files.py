@@ -9,13 +9,13 @@ from typing import Any
 
 import pyarrow as pa
 import pytest
-from relays import Relay, Served
 
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.client import dialing, files
 from phantomdb.core.errors import FileMissing, LimitExceeded
 from phantomdb.frontends.sql.utility import copy
+from tests.support.server.relays import Relay, Served
 
 
 @pytest.fixture(autouse=True)

@@ -5,7 +5,8 @@ import subprocess
 import sys
 
 import pytest
-from relays import GUARD_S, Served
+
+from tests.support.server.relays import GUARD_S, Served
 
 PROGRAM = """
 import os, sys

@@ -5,11 +5,12 @@ import os
 import shutil
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
-CLIENT = Path(__file__).parents[2] / "clients" / "javascript"
+from tests.support.paths import ROOT
+
+CLIENT = ROOT / "clients" / "javascript"
 
 
 @pytest.mark.skipif(not shutil.which("npm") and not os.environ.get("CI"), reason="needs Node and npm")

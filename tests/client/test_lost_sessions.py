@@ -7,7 +7,6 @@ from typing import Any
 
 import pytest
 import sqlalchemy as sa
-from relays import Relay, Served
 from sqlalchemy.dialects import registry
 
 import phantomdb
@@ -17,6 +16,7 @@ from phantomdb.client import connection
 from phantomdb.client.dialing import Dialer
 from phantomdb.client.errors import AnswerLost, CommitUnknown, ConnectionLost, TransactionLost
 from phantomdb.client.texts import may_write
+from tests.support.server.relays import Relay, Served
 
 registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
 

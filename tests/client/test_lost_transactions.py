@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 import sqlalchemy as sa
-from relays import Relay, Served
 from sqlalchemy.dialects import registry
 
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.client.errors import AnswerLost, TransactionLost
+from tests.support.server.relays import Relay, Served
 
 registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
 

@@ -5,10 +5,10 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from relays import GUARD_S, Relay, Served
 
 import phantomdb
 from phantomdb.frontends.document.watching import token_after
+from tests.support.server.relays import GUARD_S, Relay, Served
 
 KINDS: dict[str, tuple[Callable[[Any], Any], Callable[[Any], Any]]] = {
     "changes": (lambda db: db.changes(["note"]), lambda db: db.collection("note").insert_one({"is_wanted": True})),

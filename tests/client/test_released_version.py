@@ -1,6 +1,6 @@
 """Clients and servers of this version and of the released one work with each other, as during a rolling upgrade.
 
-The quick twins: tests/vectors/protocol.json has sessions of version 1 as bytes, and test_files.py a client held to it.
+The quick twins: tests/protocol/protocol.json has sessions of version 1 as bytes, and test_files.py a client held to it.
 """
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from released import Release
 
 from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
+from tests.support.released import Release
 
 pytestmark = pytest.mark.long
 

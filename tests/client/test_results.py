@@ -7,13 +7,13 @@ import tracemalloc
 from contextlib import closing
 
 import pytest
-from relays import Relay, Served
 
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.client import rows
 from phantomdb.client.errors import AnswerLost, ConnectionLost, TransactionLost
 from phantomdb.server.node import calls, paging
+from tests.support.server.relays import Relay, Served
 
 PAGE, COUNT = 100, 2000
 ALL = [(number, number * 2) for number in range(1, COUNT + 1)]

@@ -6,10 +6,10 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
-from relays import Served
 
 import phantomdb
 from phantomdb.core.errors.statements import UndefinedTable
+from tests.support.server.relays import Served
 
 
 @pytest.fixture(params=["open", "connect"])

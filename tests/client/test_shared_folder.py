@@ -16,11 +16,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from waiting import until
 
 import phantomdb
 from phantomdb.client.errors import Unauthorized
 from phantomdb.core.errors import DatabaseLocked, ForkedProcess, PhantomError, StorageError
+from tests.support.waiting import until
 
 PROGRAM = """
 import sys, phantomdb

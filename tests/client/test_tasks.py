@@ -10,7 +10,6 @@ from typing import Any
 import anyio
 import pytest
 import sqlalchemy as sa
-from relays import GUARD_S, Relay, Served
 from sqlalchemy.dialects import registry
 from sqlalchemy.ext.asyncio import create_async_engine
 
@@ -19,6 +18,7 @@ from phantomdb.client.awaited import AsyncDatabase, tasks
 from phantomdb.client.connection import Connection
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server.node.calls import Calls
+from tests.support.server.relays import GUARD_S, Relay, Served
 
 registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
 SLOW = "SELECT pg_sleep(600)"

@@ -1,13 +1,10 @@
-"""Settings of this folder: tests import what they share (workers.py, history.py), and threads take turns often."""
+"""Threads take turns often in the tests of this folder."""
 from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).parent))
 
 SWITCH_INTERVAL_S = 0.0002
 

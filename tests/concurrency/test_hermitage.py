@@ -15,7 +15,6 @@ import re
 import threading
 import time
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import pytest
 
@@ -24,6 +23,7 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.paths import ROOT
 
 ONE = "SELECT value FROM test WHERE id = 1"
 TWO = "SELECT value FROM test WHERE id = 2"
@@ -373,7 +373,7 @@ def test_what_is_not_touched_is_not_refused(db: phantomdb.Database, way: str) ->
 
 def test_the_table_of_results() -> None:
     """docs/transactions.md says what these tests show."""
-    text = (Path(__file__).parents[2] / "docs" / "transactions.md").read_text()
+    text = (ROOT / "docs" / "transactions.md").read_text()
     rows = {name: words for name, *words in re.findall(r"^\| (.+?) \| (\w+) \| (\w+) \| (\w+) \|$", text,
                                                        re.MULTILINE)}
     assert rows == {name: ["allowed" if level in levels else "refused" for level in LEVELS]

@@ -5,13 +5,13 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 
 import pytest
-from waiting import until
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.waiting import until
 
 Queue = Callable[..., Future[object]]
 ADD = "UPDATE t SET n = n + 1 WHERE id = 1"

@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from workers import SMALL, and_then, run_together, until
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
+from tests.support.workers import SMALL, and_then, run_together, until
 
 ACCOUNTS = 40
 BALANCE = 1000

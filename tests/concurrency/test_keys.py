@@ -1,6 +1,6 @@
 """Keys hold while many write: ON CONFLICT, cascades, deferred constraints, at all isolation levels, through SQL.
 
-What threads do is random; what must be so at the end is not. tests/unit/test_tables_constraints.py has single steps.
+What threads do is random; what must be so at the end is not. tests/core/tables/test_constraints.py has single steps.
 """
 from __future__ import annotations
 

@@ -15,10 +15,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from workers import SMALL, run_together
 
 import phantomdb
 from phantomdb.core.errors import DatabaseClosed
+from tests.support.workers import SMALL, run_together
 
 KEY_COUNT = 300
 

@@ -13,13 +13,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from workers import SMALL, and_then, run_together, until
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, UndefinedTable, UniqueViolation
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.workers import SMALL, and_then, run_together, until
 
 ACCOUNTS, BALANCE, PARENTS = 30, 100, 8
 TABLES = """

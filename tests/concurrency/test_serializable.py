@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from history import Elements, Transaction, check_history, check_timestamps, find_cycle
-from workers import SMALL, and_then, run_together, until
 
 import phantomdb
 from phantomdb.core._ext.storage.frames import poison_freed_frames
 from phantomdb.core.errors import RetryableConflict
+from tests.support.storage.serializability import Elements, Transaction, check_history, check_timestamps, find_cycle
+from tests.support.workers import SMALL, and_then, run_together, until
 
 # ---------------------------------------------------------------- the checker can fail
 

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from sweep import ROOT, SMALL, State
 
 import phantomdb
 from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.filesystems import MemoryFileSystem
+from tests.support.storage.sweep import ROOT, SMALL, State
 
 OPTIONS: dict[str, Any] = {**SMALL, "value_threshold_bytes": 64, "level0_compaction_count": 4}
 SAMPLE = 60                          # flips of each file in the fast tier

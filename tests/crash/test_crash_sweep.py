@@ -7,11 +7,11 @@ from collections.abc import Callable
 from typing import Any, Literal
 
 import pytest
-from sweep import ROOT, SCENARIOS, SMALL, Run, Scenario, check_recovery, count_operations, sweep
 
 import phantomdb
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage import limits
+from tests.support.storage.sweep import ROOT, SCENARIOS, SMALL, Run, Scenario, check_recovery, count_operations, sweep
 
 SAMPLE = 16                          # operations of each scenario at which the fast tier looks
 ALL = [pytest.param(scenario, id=scenario.name) for scenario in SCENARIOS]

@@ -15,7 +15,6 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import pytest
-from sweep import ROOT, SMALL
 
 import phantomdb
 from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
@@ -24,6 +23,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.tables import work
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.storage.sweep import ROOT, SMALL
 
 ROWS = 40
 SAMPLE = 6                               # operations of each scenario at which the fast tier looks

@@ -11,11 +11,21 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 import pytest
-from sweep import COUNTER, ROOT, SMALL, Run, Scenario, count_operations, new_run, scenario, state_of
 
 import phantomdb
 from phantomdb.core.errors import DatabaseClosed, DiskFull, PhantomError, StorageError, WritesStopped
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from tests.support.storage.sweep import (
+    COUNTER,
+    ROOT,
+    SMALL,
+    Run,
+    Scenario,
+    count_operations,
+    new_run,
+    scenario,
+    state_of,
+)
 
 T = TypeVar("T")
 

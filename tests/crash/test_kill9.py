@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from sweep import SMALL
 
 import phantomdb
 from phantomdb.core.errors import DatabaseLocked
+from tests.support.storage.sweep import SMALL
 
 START_S = 60.0
 THREADS = 3

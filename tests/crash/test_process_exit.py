@@ -8,9 +8,9 @@ import textwrap
 from pathlib import Path
 
 import pytest
-from sweep import SMALL
 
 import phantomdb
+from tests.support.storage.sweep import SMALL
 
 TIMEOUT_S = 60
 

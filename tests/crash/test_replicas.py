@@ -6,7 +6,6 @@ from struct import unpack_from
 from typing import Any
 
 import pytest
-from sweep import SMALL
 
 import phantomdb
 from phantomdb.cluster.log import Section
@@ -16,6 +15,7 @@ from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.tree import Edit
 from phantomdb.core.storage.verification import operations_of
+from tests.support.storage.sweep import SMALL
 
 OPTIONS: dict[str, Any] = {**SMALL, "memtable_bytes": 1 << 20, "value_threshold_bytes": 300,
                            "log_kept_bytes": 128 << 10, "replicated": True}

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import httpx
 import pytest
-from server_tools import serving
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
 
 import phantomdb
+from tests.support.server.served import serving
 
 CLIENTS = 4
 

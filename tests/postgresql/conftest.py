@@ -2,15 +2,11 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))               # tests import what they share (random_expressions.py, ...)
-
-from postgres_server import PostgresServer, folder_of_programs
+from tests.support.postgresql.server import PostgresServer, folder_of_programs
 
 
 @pytest.fixture(scope="session")

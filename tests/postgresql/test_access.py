@@ -9,11 +9,11 @@ from typing import Any
 
 import psycopg
 import pytest
-import random_access
-from postgres_server import PostgresServer
 
 import phantomdb
 from phantomdb.core.errors.statements import QueryError
+from tests.support.postgresql import random_access
+from tests.support.postgresql.server import PostgresServer
 
 Run = Callable[[str], tuple[object, int]]
 

@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
-from postgres_server import PostgresServer
-from postgres_wire import served
 
 import phantomdb
+from tests.support.postgresql.server import PostgresServer
+from tests.support.postgresql.wire import served
 
 ROLES = """CREATE ROLE r_staff; CREATE ROLE r_member IN ROLE r_staff; CREATE ROLE "r Odd" NOINHERIT BYPASSRLS LOGIN;
     GRANT r_member TO "r Odd";"""

@@ -9,15 +9,15 @@ import random
 from collections.abc import Iterator
 
 import pytest
-from answers import Answer, Refusal, difference, judge_of, ours, theirs
-from differences import ANSWERED, REFUSED, is_known
-from postgres_server import PostgresServer
-from random_statements import Queries
-from sample_tables import TABLES, definitions
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.postgresql.answers import Answer, Refusal, difference, judge_of, ours, theirs
+from tests.support.postgresql.differences import ANSWERED, REFUSED, is_known
+from tests.support.postgresql.random_statements import Queries
+from tests.support.postgresql.sample_tables import TABLES, definitions
+from tests.support.postgresql.server import PostgresServer
 
 QUERIES, CHANGES = 120, 40                                   # of a seed
 

@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from answers import Answer, Refusal, difference, ours
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.postgresql.answers import Answer, Refusal, difference, ours
 
 SAMPLE = 5                                                   # one of so many scripts, in the fast tier
 SCRIPTS: dict[str, list[list[Any]]] = {

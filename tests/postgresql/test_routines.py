@@ -5,12 +5,12 @@ from __future__ import annotations
 import random
 
 import pytest
-from answers import Answer, complaint, judge_of, ours, theirs
-from postgres_server import PostgresServer
-from random_routines import DEFINITIONS, TABLES, Routines
 
 import phantomdb
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.postgresql.answers import Answer, complaint, judge_of, ours, theirs
+from tests.support.postgresql.random_routines import DEFINITIONS, TABLES, Routines
+from tests.support.postgresql.server import PostgresServer
 
 LEVELS = ("read committed", "repeatable read", "serializable")
 FUNCTIONS, TRIGGERS, STATEMENTS = 6, 2, 25                   # of a seed

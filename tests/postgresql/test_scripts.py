@@ -8,12 +8,12 @@ import re
 from pathlib import Path
 
 import pytest
-from answers import complaint, judge_of, ours, theirs
-from postgres_server import PostgresServer
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.postgresql.answers import complaint, judge_of, ours, theirs
+from tests.support.postgresql.server import PostgresServer
 
 SCRIPTS = sorted((Path(__file__).parent / "scripts").glob("*.sql"))
 

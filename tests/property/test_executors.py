@@ -20,8 +20,6 @@ import duckdb
 import pytest
 from hypothesis import given, note, settings
 from hypothesis import strategies as st
-from queries import Maker, Query
-from schemas import Table, literal_of
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
@@ -31,6 +29,8 @@ from phantomdb.core.query.copies import keeper, making
 from phantomdb.core.values import Interval
 from phantomdb.core.values.json import write_json
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.query.queries import Maker, Query
+from tests.support.tables.schemas import Table, literal_of
 
 QUERIES_PER_SCHEMA = 6
 EXECUTORS = ("auto", "vector", "copy", "row")

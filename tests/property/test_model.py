@@ -14,13 +14,13 @@ import tempfile
 from typing import Any
 
 import pytest
-from driver import CHOICES, OPERATIONS, OPTIONS, SMALL, run
-from histories import random_operations, shortest
 from hypothesis import given, settings
-from model import Operation
-from regressions import REGRESSIONS
 
 from phantomdb.core.filesystems import MemoryFileSystem
+from tests.support.storage.driver import CHOICES, OPERATIONS, OPTIONS, SMALL, run
+from tests.support.storage.histories import random_operations, shortest
+from tests.support.storage.model import Operation
+from tests.support.storage.regressions import REGRESSIONS
 
 # Options that make the same history take different ways through the engine.
 OPTION_SETS: dict[str, dict[str, Any]] = {

@@ -5,9 +5,7 @@ import math
 from collections.abc import Iterator
 from typing import Any
 
-import document_pipelines
 import pytest
-from document_pipelines import IDS, NOW
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from pymongo.errors import OperationFailure
@@ -18,6 +16,8 @@ from phantomdb.frontends.document import pipelines
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.planning import plans
 from phantomdb.frontends.document.stages.compiler import Context, compile_pipeline
+from tests.support.documents import pipelines as document_pipelines
+from tests.support.documents.pipelines import IDS, NOW
 
 PLAIN = {"a": st.integers(-3, 3), "b": st.floats(-9, 9, width=16) | st.just(math.nan), "c": st.sampled_from("xyz"),
          "d": st.sampled_from([NOW, NOW.replace(year=1969, month=12, day=29)]), "e": st.booleans(),

@@ -1,18 +1,15 @@
 """Makes the sample of a spread cluster: three nodes' folders, with a transaction that is decided and not finished.
 
-    python tests/samples/make_spread.py nodes && tar cJf spread-nodes.tar.xz nodes
+    python -m tests.samples.make_spread nodes && tar cJf spread-nodes.tar.xz nodes
 """
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "cluster"))
-
-from servers import eventually
-from spread_nodes import Cluster
-
 from phantomdb.cluster import identity
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.spread.participant import Participant
+from tests.support.cluster.servers import eventually
+from tests.support.cluster.spread_nodes import Cluster
 
 
 def refuse(*_arguments: object, **_options: object) -> int:

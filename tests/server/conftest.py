@@ -7,7 +7,8 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from protocols import Server, all_protocols
+
+from tests.support.server.protocols import Server, all_protocols
 
 
 @pytest.fixture

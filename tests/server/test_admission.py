@@ -6,14 +6,27 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from protocols import CLIENTS, CLOSED, Client, Flight, Http, Lines, Mongo, Node, Postgres, Server, WebSocket, code_of
-from waiting import PATIENCE_S, until
 
 import phantomdb
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import keys
 from phantomdb.server.admission.turns import Turn
+from tests.support.server.protocols import (
+    CLIENTS,
+    CLOSED,
+    Client,
+    Flight,
+    Http,
+    Lines,
+    Mongo,
+    Node,
+    Postgres,
+    Server,
+    WebSocket,
+    code_of,
+)
+from tests.support.waiting import PATIENCE_S, until
 
 Serve = Callable[..., Server]
 each_protocol = pytest.mark.parametrize("kind", CLIENTS, ids=lambda kind: kind.protocol)

@@ -10,14 +10,14 @@ from pathlib import Path
 import httpx
 import msgpack
 import pytest
-from protocols import CLIENTS, CLOSED, Lines, Mongo, Node, Server, code_of
-from waiting import until
 
 from phantomdb.core.roles import Role
 from phantomdb.protocol import curve, frames
 from phantomdb.protocol.link import Link
 from phantomdb.server import keys
 from phantomdb.server.node import loop
+from tests.support.server.protocols import CLIENTS, CLOSED, Lines, Mongo, Node, Server, code_of
+from tests.support.waiting import until
 
 Serve = Callable[..., Server]
 

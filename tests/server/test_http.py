@@ -12,8 +12,6 @@ from typing import Any
 import httpx
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
-from protocols import Http, Server
-from waiting import PATIENCE_S, until
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
 from websockets.typing import Subprotocol
@@ -24,6 +22,8 @@ from phantomdb.server.callers import local_caller
 from phantomdb.server.failures import Forbidden
 from phantomdb.server.graphql import http as graphql
 from phantomdb.server.graphql import websocket
+from tests.support.server.protocols import Http, Server
+from tests.support.waiting import PATIENCE_S, until
 
 Serve = Callable[..., Server]
 

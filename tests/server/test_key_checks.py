@@ -6,13 +6,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from waiting import until
 
 from phantomdb.core.roles import Role
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server import keys
 from phantomdb.server.admission import authentication
 from phantomdb.server.admission.authentication import Authenticator
+from tests.support.waiting import until
 
 
 def test_a_key_is_checked_once(tmp_path: Path, pool: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -6,12 +6,12 @@ from collections.abc import Callable
 import httpx
 import msgpack
 import pytest
-from protocols import Http, Node, Server, code_of
-from waiting import PATIENCE_S, until
 
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol import frames
 from phantomdb.server.node.peer import Peer
+from tests.support.server.protocols import Http, Node, Server, code_of
+from tests.support.waiting import PATIENCE_S, until
 
 Serve = Callable[..., Server]
 CHANGES = ("UPDATE item SET name = 'two'", "SELECT pg_advisory_xact_lock(7)", "ALTER TABLE item ADD n integer",

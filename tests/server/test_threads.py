@@ -4,10 +4,10 @@ from __future__ import annotations
 import threading
 
 import pytest
-from waiting import PATIENCE_S, until
 
 from phantomdb.server.node import workers
 from phantomdb.server.node.workers import Workers
+from tests.support.waiting import PATIENCE_S, until
 
 
 def test_all_tasks_may_wait_at_once_and_their_threads_end(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -18,9 +18,6 @@ import jwt
 import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-from server_tools import Client, served
-from tokens import JWK, NOTES, SECRET, bearer, key_file, token
-from waiting import PATIENCE_S, until
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection, connect
 from websockets.typing import Subprotocol
@@ -31,6 +28,9 @@ from phantomdb.server import ServerOptions, keys, watched_files
 from phantomdb.server.callers import tokens_of
 from phantomdb.server.parts import OPERATIONS
 from phantomdb.server.users import allowances, key_set, user
+from tests.support.server.served import Client, served
+from tests.support.server.tokens import JWK, NOTES, SECRET, bearer, key_file, token
+from tests.support.waiting import PATIENCE_S, until
 
 SETUP = NOTES + """
 CREATE FUNCTION nap(s float8) RETURNS void LANGUAGE sql AS 'SELECT pg_sleep(s)';

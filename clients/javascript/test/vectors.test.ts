@@ -10,7 +10,7 @@ interface Vectors {
   sessions: { name: string; steps: { from: string; message: unknown; hex: string }[] }[];
 }
 const vectors: Vectors = JSON.parse(
-  readFileSync(new URL("../../../../tests/vectors/protocol.json", import.meta.url), "utf8"));
+  readFileSync(new URL("../../../../tests/protocol/protocol.json", import.meta.url), "utf8"));
 
 /** What this client makes of what a vector means. */
 const tagged: Record<string, (value: any) => unknown> = {

@@ -1,0 +1,1 @@
+"""The tests, laid out like the source. What they share is in `tests.support`."""

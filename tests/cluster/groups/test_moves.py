@@ -1,0 +1,145 @@
+"""Nodes come and go, and the commands that move groups; on nodes in this process."""
+from __future__ import annotations
+
+import os
+from collections import Counter
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+from typer.testing import CliRunner
+
+from phantomdb.cli.app import app
+from phantomdb.cli.cluster import _stopped_without
+from phantomdb.cluster import checkpoints
+from phantomdb.cluster.identity import Identity, Location, packed
+from phantomdb.cluster.replica import LocalReplica
+from phantomdb.core.errors import InvalidArgument
+from phantomdb.protocol.questions import ask, nodes_at
+from tests.support.cluster.servers import eventually, status
+from tests.support.cluster.spread_nodes import Cluster
+
+
+def command(cluster: Cluster, name: str, *words: object) -> str:
+    result = CliRunner().invoke(app, ["cluster", name, cluster.any.address, *map(str, words)], catch_exceptions=False)
+    return result.output
+
+
+def order(cluster: Cluster, *words: object) -> None:
+    ask(nodes_at(cluster.any.address), *words)
+
+
+def balance(cluster: Cluster) -> dict[str, Any]:
+    return status(cluster.any)["spread"]["balance"]
+
+
+def held(cluster: Cluster) -> Counter[int]:
+    return Counter(replica["node"] for group in status(cluster.any)["spread"]["groups"]
+                   for replica in group["replicas"])
+
+
+def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluster) -> None:
+    assert "holds no groups" in command(three, "drain", 2)
+    with pytest.raises(InvalidArgument, match="has no groups"):
+        order(three, "balance", True, None)
+    three.spread_accounts()
+    with pytest.raises(InvalidArgument, match="no place to go"):
+        order(three, "drain", 2)
+    three.start(4)
+    assert "as even as they can be" in command(three, "balance")
+    assert held(three) == dict.fromkeys((1, 2, 3, 4), 3)
+    assert sorted(group["leader"] for group in status(three.any)["spread"]["groups"]) == [1, 2, 3, 4]
+    assert "node 1 holds no groups" in command(three, "drain", 1)
+    assert "Node 1 is drained, and can be removed." in command(three, "status")
+    eventually(lambda: not os.listdir(three.folder / "1" / "groups"))
+    command(three, "remove", 1)
+    three.stop(1)
+    eventually(lambda: not balance(three)["draining"])
+    eventually(three.is_whole)
+    assert "should have 3 replicas, and the cluster is down to 2 nodes" in command(three, "remove", 4)
+    three.stop(4)
+    eventually(lambda: "Some groups have fewer than 3 replicas" in command(three, "balance"))
+
+
+def test_status_names_a_zone_whose_loss_stops_something() -> None:
+    def cluster(zones: str, *groups: tuple[int, ...]) -> dict[str, Any]:
+        return {"nodes": [{"node": node, "zone": zone, "role": "voter"} for node, zone in enumerate(zones, 1)],
+                "spread": {"groups": [{"group": number, "replicas": [{"node": node, "role": "leader"} for node in its]}
+                                      for number, its in enumerate(groups)]}}
+
+    assert [_stopped_without(zone, cluster("abcab", (1, 2, 3), (1, 2, 5))) for zone in "abc"] == ["", "group 1", ""]
+    assert [_stopped_without(zone, cluster("aab", (1, 2, 3))) for zone in "ab"] == ["the whole cluster", ""]
+
+
+def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(three: Cluster, monkeypatch: pytest.MonkeyPatch
+                                                                   ) -> None:
+    three.spread_accounts()
+    assert "balancing is paused" in command(three, "balance", "--pause")
+    with three.connect() as db:
+        for _ in range(12):
+            db.sql("UPDATE account SET note = ?", [os.urandom(3000)])
+    for replica in three.replicas(8):
+        replica.store.flush()
+    three.start(4)
+    answer = checkpoints.answer
+    with monkeypatch.context() as patch:                     # only the first file arrives
+        patch.setattr("phantomdb.cluster.copying.answer",
+                      lambda request, source: None if request.file else answer(request, source))
+        eventually(lambda: not balance(three)["waits"])
+        order(three, "move", 8, 2, 4)
+        eventually(lambda: any(0 < move["copied"] < move["bytes"] for move in balance(three)["moves"]))
+        assert "Moving group 8 from node 2 to node 4, " in command(three, "status")
+        three.stop(4)
+        eventually(lambda: "Held up: node 4 does not answer; the move to it" in command(three, "status"))
+        patch.setattr("phantomdb.cluster.groups.balancer.GIVE_UP_S", 0.1)
+        eventually(lambda: held(three) == {1: 4, 2: 4, 3: 4})
+    three.start(4)
+    eventually(lambda: not balance(three)["waits"])
+    assert command(three, "move", 8, 3, 4) == "group 8 is on node 4, and not on node 3\n"
+    assert command(three, "transfer", 4, "--group", 8) == "node 4 leads group 8\n"
+    assert "paused" in command(three, "balance") and held(three) == {1: 4, 2: 4, 3: 3, 4: 1}
+    eventually(three.is_whole)
+
+
+def test_a_new_replica_gets_a_checkpoint_if_the_log_has_lost_a_large_value(tmp_path: Path) -> None:
+    with closing(Cluster(tmp_path, log_kept_bytes=64 << 20, retention_s=0)) as three:
+        three.begin(3).spread_accounts()
+        order(three, "balance", True, None)
+        with three.connect() as db:
+            db.sql("UPDATE account SET note = ?", [os.urandom(9000)])
+            db.sql("UPDATE account SET note = NULL")
+
+        def has_lost_one(replica: LocalReplica) -> bool:
+            replica.store.compact()
+            return not any(name.endswith(".values") for name in os.listdir(replica.store.directory))
+
+        eventually(lambda: all(map(has_lost_one, three.replicas(8))))
+        three.start(4)
+        eventually(lambda: order(three, "move", 8, 2, 4) is None)
+        eventually(lambda: held(three)[2] == 3 and three.is_whole())
+
+
+def test_a_node_that_is_dead_for_long_is_replaced(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("phantomdb.cluster.groups.orders.REPLACE_AFTER_S_MIN", 0)
+    three.spread_accounts()
+    three.stop(3)
+    eventually(lambda: "after 300 s its replicas are replaced" in command(three, "status"))
+    command(three, "balance", "--replace-after-s", 3)
+    eventually(lambda: "no node is free for a replica of groups 0, 8, 16, 24" in command(three, "status"))
+    three.start(4)
+    eventually(lambda: held(three) == {1: 4, 2: 4, 4: 4})
+    eventually(three.is_whole)
+
+
+def test_a_zone_stays_and_is_not_lost_on_its_way_through_an_older_node() -> None:
+    own, other = Identity("", 1, "a"), Identity("", 2, "b")
+    own.move("peer", "client", "http", "east")
+    location = own.move("peer", "client", "http")
+    assert (location.zone, location.version) == ("east", 1)
+    without = Location(1, "a", "peer", "client", "http", 1, location.format)
+    for heard in (without, location, without):
+        other.learn(packed([heard]))
+    assert other.zones() == {1: "east"}
+    other.learn(packed([own.move("peer", "client", "http", "")]))
+    assert other.zones() == {}

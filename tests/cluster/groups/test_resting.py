@@ -1,0 +1,49 @@
+"""Groups at rest give up their logs, but not while a replica may need them."""
+from __future__ import annotations
+
+import os
+import time
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from phantomdb.cluster.groups.resting import Resting
+from phantomdb.cluster.replica import LocalReplica
+from tests.support.cluster.servers import eventually
+from tests.support.cluster.spread_nodes import Cluster
+
+
+def log_files(replica: LocalReplica) -> int:
+    return len(list(Path(replica.store.directory).glob("*.log")))
+
+
+def write(cluster: Cluster) -> None:
+    """Several segments for each group."""
+    with cluster.connect() as db:
+        for _ in range(12):
+            db.run(lambda transaction: transaction.sql("UPDATE account SET note = ?", [os.urandom(1500)]))
+
+
+def test_logs_go_once_all_replicas_have_everything(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def replicas() -> list[LocalReplica]:
+        return [replica for number in cluster.nodes for replica in cluster.groups(number).held()]
+
+    monkeypatch.setattr("phantomdb.core.storage.shared_threads.CHECK_S", 0.1)
+    with closing(Cluster(tmp_path, log_kept_bytes=64 << 20)) as cluster:
+        cluster.begin(3).spread_accounts()
+        cluster.stop(3)
+        eventually(lambda: cluster.totals() and not write(cluster))
+        resting = Resting()
+        eventually(lambda: all(replica.visible == replica.log.last for replica in replicas()))
+        for later_s in (0, 100):
+            resting.look(cluster.groups(1).held(), time.monotonic() + later_s)
+        assert all(replica.store.rests_at is None and log_files(replica) > 2 for replica in replicas())
+
+        monkeypatch.setattr("phantomdb.cluster.groups.resting.REST_S", 0)
+        cluster.start(3)
+        eventually(lambda: len(replicas()) == 12 and all(log_files(replica) == 1 for replica in replicas()))
+        cluster.stop(2)
+        cluster.start(2)
+        eventually(lambda: cluster.totals() and not write(cluster))
+        eventually(cluster.is_whole)

@@ -1,0 +1,139 @@
+"""Reads that see all that was committed before them: by a round of heartbeats, by lease, on followers."""
+from __future__ import annotations
+
+import pytest
+
+from phantomdb.cluster.messages import HeartbeatReply
+from tests.support.cluster.steps import Group
+
+
+def led_by_1(**settings: object) -> Group:
+    group = Group(3, **settings)
+    assert group.campaign(1)
+    return group
+
+
+def test_a_read_waits_for_a_round() -> None:
+    group = led_by_1(lease_reads=False)
+    group.isolate(1)
+    group[1].read(1, group.now)
+    group.exchange()
+    assert group.reads == []
+    group.cut = set()
+    group.beat()
+    assert group.reads == [(1, 1, group[1].committed)]
+
+
+def test_reads_share_a_round() -> None:
+    group = led_by_1(lease_reads=False)
+    before = group[1].leading.rounds.newest
+    for number in range(50):
+        group[1].read(number, group.now)
+    group.exchange()
+    assert len(group.reads) == 50 and group[1].leading.rounds.newest == before + 1
+
+
+def test_an_answer_to_an_earlier_round_is_not_enough() -> None:
+    group = led_by_1(lease_reads=False)
+    group.wait(0.1)
+    heartbeats = group.turn(1).messages              # sent before the read
+    group[1].read(1, group.now)
+    for heartbeat in heartbeats:
+        group[heartbeat.to].step(heartbeat, group.now)
+        for reply in group.turn(heartbeat.to).messages:
+            group[1].step(reply, group.now)
+    group.turn(1)
+    assert group.reads == []
+
+
+def test_under_a_lease_nobody_is_asked() -> None:
+    group = led_by_1()
+    group.beat()
+    group.isolate(1)
+    group.wait(0.44)
+    group[1].read(1, group.now)
+    group.turn(1)
+    assert group.reads == [(1, 1, group[1].committed)]
+    group.wait(0.02)                                 # three quarters of 0.6 s are over
+    group[1].read(2, group.now)
+    group.turn(1)
+    assert len(group.reads) == 1
+
+
+def test_a_lease_counts_from_when_the_heartbeat_was_sent() -> None:
+    group = led_by_1()
+    group.wait(0.1)
+    heartbeats = group.turn(1).messages
+    sent = group.now
+    group.wait(0.3)
+    for heartbeat in heartbeats:
+        group[heartbeat.to].step(heartbeat, group.now)
+        for reply in group.turn(heartbeat.to).messages:
+            group[1].step(reply, group.now)
+    group.turn(1)
+    assert group[1].leading.rounds.lease_until == pytest.approx(sent + 0.45)
+
+
+def test_who_hands_over_has_no_lease_any_more() -> None:
+    group = led_by_1()
+    group.beat()
+    assert group[1].lease_until > group.now
+    group[1].transfer(2, group.now)
+    group.turn(1)                                    # "take over" is on its way
+    assert group[1].lease_until == 0
+    group.cut = {(1, 2), (2, 1)}
+    group.beat()
+    assert group[1].leading.rounds.lease_until < group.now
+
+
+def test_a_new_leader_does_not_answer_before_its_first_entry_is_committed() -> None:
+    group = Group(3)
+    group.fill(1, (1, 1))
+    group.fill(2, (1, 1))
+    raft = group.win(1)
+    group.cut = {(2, 1), (3, 1)}
+    raft.read(1, group.now)
+    group.exchange()
+    for replica in (2, 3):                           # they answer heartbeats, and entries do not arrive
+        raft.step(HeartbeatReply(replica, 1, raft.term, raft.leading.rounds.newest), group.now)
+    group.turn(1)
+    assert group.reads == [] and raft.lease_until == 0 and raft.leading.rounds.lease_until > group.now
+    group.cut = set()
+    group.beat(0.31)
+    assert group.reads == [(1, 1, raft.committed)] and raft.committed >= raft.leading.first
+
+
+def test_a_deposed_leader_sends_its_readers_away() -> None:
+    group = led_by_1(lease_reads=False)
+    group.isolate(1)
+    group[1].read(1, group.now)
+    group.exchange()
+    group.campaign(2, [2, 3])
+    group.cut = set()
+    group.beat()
+    assert group.reads == [(1, 1, None)]
+
+
+def test_followers_answer_with_the_leaders_word() -> None:
+    group = led_by_1()
+    group.commit(1, b"a")
+    group.exchange()
+    group[2].read(7, group.now)
+    group.exchange()
+    assert group.reads == [(2, 7, group[1].committed)]
+
+
+def test_a_follower_without_a_leader_says_so() -> None:
+    group = Group(3)
+    group[2].read(7, group.now)
+    group.turn(2)
+    assert group.reads == [(2, 7, None)]
+
+
+def test_a_follower_that_restarts_learns_what_is_committed_without_a_new_entry() -> None:
+    group = led_by_1()
+    index = group.commit(1, b"a")
+    group.beat()
+    assert group.restart(2).committed < index
+    group.beat()
+    assert group[2].committed == index

@@ -1,0 +1,145 @@
+"""HTTP when the leader changes: requests go on, and what cannot ends so that its client comes again."""
+from __future__ import annotations
+
+import json
+import signal
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from typing import Any
+
+import httpx
+import pytest
+from websockets.exceptions import ConnectionClosed
+from websockets.sync.client import connect
+from websockets.typing import Subprotocol
+
+import phantomdb
+from phantomdb.core.storage.transactions import ISOLATIONS
+from phantomdb.protocol.questions import ask, nodes_at
+from tests.support.cluster.servers import Server, are_equal, eventually, status
+
+PATIENCE_S = 60                          # a guard against waiting for ever
+
+
+class Cluster:
+    def __init__(self, servers: list[Server]) -> None:
+        self.servers = servers
+        self.client = httpx.Client(timeout=PATIENCE_S)
+
+    def lead(self, number: int) -> None:
+        def leads() -> bool:
+            return status(self.servers[0])["leader"] == number or not ask(self.target, "transfer", number)
+
+        eventually(lambda: leads() and are_equal(self.servers[0], 3))
+
+    @property
+    def target(self) -> Any:
+        return nodes_at(self.servers[0].address)
+
+    def sql(self, number: int, text: str, **headers: str) -> httpx.Response:
+        return self.client.post(f"{self.servers[number - 1].http}/sql", json={"sql": text}, headers=headers)
+
+    @contextmanager
+    def change(self, how: str) -> Iterator[None]:
+        """Node 1 stops leading."""
+        if how == "transfer":
+            self.lead(2)
+            yield
+            return
+        self.servers[0].process.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.servers[0].process.send_signal(signal.SIGCONT)
+
+
+@pytest.fixture(scope="module")
+def started(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    folder = tmp_path_factory.mktemp("nodes")
+    servers = [Server(folder / "1")]
+    cluster = Cluster(servers)
+    try:
+        with phantomdb.connect(servers[0].url) as db:
+            db.sql("CREATE TABLE item (id integer PRIMARY KEY); CREATE TABLE note (text text)")
+        servers += [Server(folder / name, "--join", servers[0].address) for name in ("2", "3")]
+        eventually(lambda: are_equal(servers[0], 3))
+        yield cluster
+    finally:
+        cluster.client.close()
+        for server in servers:
+            server.kill()
+
+
+@pytest.fixture
+def cluster(started: Cluster) -> Cluster:
+    """Node 1 leads."""
+    started.lead(1)
+    assert started.sql(3, "DELETE FROM note").status_code == 200
+    return started
+
+
+def test_requests_for_a_silent_leader_go_to_the_next_and_take_effect_once(cluster: Cluster) -> None:
+    eventually(lambda: are_equal(cluster.servers[0], 3))
+    with cluster.change("silence"), ThreadPoolExecutor() as threads:
+        answers = [threads.submit(cluster.sql, number, f"INSERT INTO note VALUES ('{number}')") for number in (2, 3)]
+        answers.append(threads.submit(cluster.client.get, f"{cluster.servers[2].http}/catalog"))
+        assert [answer.result().status_code for answer in answers] == [200] * 3
+    cluster.lead(1)                                          # it has found the requests in its sockets meanwhile
+    assert cluster.sql(1, "SELECT text FROM note ORDER BY 1").json()["rows"] == [["2"], ["3"]]
+
+
+def test_a_request_that_may_have_committed_is_not_repeated(cluster: Cluster) -> None:
+    with ThreadPoolExecutor() as threads:
+        answer = threads.submit(cluster.sql, 3, "SELECT pg_advisory_lock(1); SELECT pg_sleep(600)")
+        eventually(lambda: cluster.sql(1, "SELECT pg_try_advisory_xact_lock(1)").json()["rows"] == [[False]])
+        cluster.sql(1, "INSERT INTO note VALUES ('as if by that request')")
+        with cluster.change("silence"):
+            assert (answer.result().status_code, answer.result().json()["error"]["code"]) == (504, "commit_unknown")
+
+
+def test_a_running_request_ends_with_the_term(cluster: Cluster) -> None:
+    with ThreadPoolExecutor() as threads:
+        answer = threads.submit(cluster.sql, 1, "SELECT pg_advisory_lock(2); SELECT pg_sleep(600)")
+        eventually(lambda: cluster.sql(1, "SELECT pg_try_advisory_xact_lock(2)").json()["rows"] == [[False]])
+        cluster.lead(2)
+        assert (answer.result().status_code, answer.result().json()["error"]["code"]) == (503, "not_leader")
+
+
+def test_a_forwarded_request_that_has_done_nothing_goes_on_at_the_next_leader(cluster: Cluster) -> None:
+    cluster.sql(1, "CREATE SEQUENCE tries")
+    with ThreadPoolExecutor() as threads:
+        answer = threads.submit(cluster.sql, 3, "INSERT INTO note VALUES ('once');"
+                                "SELECT pg_sleep(CASE nextval('tries') WHEN 1 THEN 600 ELSE 0 END)")
+        eventually(lambda: cluster.sql(1, "SELECT is_called FROM tries").json()["rows"] == [[True]])
+        cluster.lead(2)
+        assert answer.result().status_code == 200
+    assert cluster.sql(3, "SELECT * FROM note").json()["rows"] == [["once"]]
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+def test_a_transaction_is_gone_when_its_leader_returns(cluster: Cluster, isolation: str) -> None:
+    url = f"{cluster.servers[2].http}/transactions"
+    token = cluster.client.post(url, json={"isolation": isolation}).json()["transaction"]
+    assert cluster.sql(3, "INSERT INTO note VALUES ('lost')", **{"phantom-transaction": token}).status_code == 200
+    cluster.lead(2)
+    cluster.lead(1)
+    assert cluster.client.post(f"{url}/{token}/commit").status_code == 404
+    assert cluster.sql(3, "SELECT * FROM note").json()["rows"] == []
+
+
+@pytest.mark.parametrize(("number", "how"), [(1, "transfer"), (3, "transfer"), (3, "silence")])
+def test_sockets_and_event_streams_end(cluster: Cluster, number: int, how: str) -> None:
+    url, query = f"{cluster.servers[number - 1].http}/graphql", {"query": "subscription { item { id } }"}
+    with (connect(url.replace("http", "ws"), subprotocols=[Subprotocol("graphql-transport-ws")], proxy=None) as socket,
+          cluster.client.stream("POST", url, json=query, headers={"accept": "text/event-stream"}) as stream):
+        socket.send('{"type": "connection_init"}')
+        socket.send(json.dumps({"id": "1", "type": "subscribe", "payload": query}))
+        assert [json.loads(socket.recv(PATIENCE_S))["type"] for _ in range(2)] == ["connection_ack", "next"]
+        lines = stream.iter_lines()
+        assert "event: next" in lines
+        with cluster.change(how):
+            with pytest.raises(ConnectionClosed) as closed:
+                socket.recv(PATIENCE_S)
+            assert closed.value.rcvd is not None and closed.value.rcvd.code == 1012
+            assert "event: complete" not in list(lines)

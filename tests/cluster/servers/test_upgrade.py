@@ -1,0 +1,113 @@
+"""A cluster of the released version is upgraded node by node, while its programs go on."""
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from phantomdb.client.cluster import compared, compared_groups
+from phantomdb.core.errors import InvalidArgument
+from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.server.listening import reserve
+from tests.support.cluster.isolation_checker import Workload
+from tests.support.cluster.servers import Server, are_equal, eventually, groups_are_whole, spread, status
+from tests.support.released import Release
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture
+def stack() -> Iterator[ExitStack]:
+    with ExitStack() as made:
+        yield made
+
+
+@pytest.mark.parametrize("order", [(3, 2, 1), (1, 2, 3)], ids=["the leader last", "the leader first"])
+def test_nothing_acknowledged_is_lost(released: Release, tmp_path: Path, stack: ExitStack,
+                                      order: tuple[int, ...]) -> None:
+    servers: dict[int, Server] = {}
+    for number in (1, 2, 3):
+        node, peer = (stack.enter_context(reserve("127.0.0.1")).getsockname()[1] for _ in range(2))
+        join = [f"--join={servers[1].address}"] if servers else []
+        servers[number] = Server(tmp_path / str(number), f"--node-port={node}", f"--peer-port={peer}", *join,
+                                 python=released.python)
+        stack.callback(servers[number].kill)
+    eventually(lambda: are_equal(servers[1], 3))
+    url = "phantomdb://" + ",".join(server.address for server in servers.values())
+    # The released version can lose an update at READ COMMITTED when its leader changes.
+    workload = Workload(url, tmp_path / "history", ["serializable", "snapshot", "statement"], released.python)
+    stack.callback(workload.close)
+    large: dict[bytes, bytes] = {}
+
+    def restart(number: int, **version: list[str]) -> None:
+        assert servers[number].stop() == 0
+        workload.goes_on()
+        servers[number].start(**version)
+        eventually(lambda: status(servers[number])["survives"] == 1)
+
+    def each_leads() -> None:
+        """And sends the others small entries and a large one."""
+        for number, server in servers.items():
+            eventually(lambda number=number, server=server: status(server)["leader"] == number
+                       or ask(nodes_at(url), "transfer", number) == number)
+            workload.goes_on()
+            with phantomdb.connect(url) as db:
+                db.kv.put(key := b"%d" % len(large), large.setdefault(key, os.urandom(3 << 20)))
+        eventually(lambda: status(servers[1])["leader"] == 1 or ask(nodes_at(url), "transfer", 1) == 1)
+
+    restart(order[0])
+    each_leads()
+    restart(order[0], python=released.python)                # it can still be downgraded
+    restart(order[0])
+    restart(order[1])
+    each_leads()
+    restart(order[2])
+    workload.goes_on()
+    workload.check()
+    with phantomdb.connect(url) as db:
+        assert all(db.kv.get(key) == value for key, value in large.items())
+    digests = compared(url)
+    assert len(digests) == 3 and len({*digests.values()}) == 1 and None not in digests.values()
+
+
+def test_a_released_cluster_gets_to_spread_tables(released: Release, tmp_path: Path, stack: ExitStack) -> None:
+    servers: dict[int, Server] = {}
+    for number in (1, 2, 3):
+        node, peer = (stack.enter_context(reserve("127.0.0.1")).getsockname()[1] for _ in range(2))
+        join = [f"--join={servers[1].address}"] if servers else []
+        servers[number] = Server(tmp_path / str(number), f"--node-port={node}", f"--peer-port={peer}", *join,
+                                 python=released.python)
+        stack.callback(lambda server=servers[number]: server.process.poll() is not None or server.kill())
+    eventually(lambda: are_equal(servers[1], 3))
+    url = "phantomdb://" + ",".join(server.address for server in servers.values())
+    workload = Workload(url, tmp_path / "history", ["serializable", "snapshot", "statement"], released.python)
+    stack.callback(workload.close)
+    for number, server in servers.items():
+        assert ask(nodes_at(url), "finalize") == 1
+        assert server.stop() == 0
+        workload.goes_on()
+        server.start()
+        eventually(lambda number=number: status(servers[number])["survives"] == 1)
+    with pytest.raises(InvalidArgument, match="cluster finalize"):
+        ask(nodes_at(url), "spread", None)
+    eventually(lambda: ask(nodes_at(url), "finalize") == 2)
+    workload.goes_on()
+    spread(servers[1])
+    with phantomdb.connect(url) as db:
+        eventually(lambda: db.sql("ALTER TABLE list PARTITION BY HASH (id)") is not None)
+    workload.goes_on(30)                                     # its clients are still of the released version
+    assert servers[2].stop() == 0
+    workload.goes_on(30)
+    workload.check()
+    refused = subprocess.run([*released.python, "-m", "phantomdb.cli", "serve", str(tmp_path / "2"), "--port=0",
+                              *servers[2].more], capture_output=True, text=True, timeout=120, check=False)
+    assert refused.returncode and "format" in refused.stderr.lower()
+    servers[2].start()
+    eventually(lambda: groups_are_whole(servers[1]))
+    digests = compared_groups(url)
+    assert len({one for group in digests.values() for one in group.values()} - {None}) == len(digests) == 4

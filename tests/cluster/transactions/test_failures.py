@@ -1,0 +1,581 @@
+"""The protocol of transactions under one scripted failure at a time, in simulated time. script() checks each history
+against all promises; the tests add what should happen beyond these. At the end the rules of the protocol are left
+out one at a time: a scripted failure then breaks a promise, and the checker of that promise says so."""
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from itertools import count
+from unittest import mock
+
+import pytest
+
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.clock import Clock, _Term
+from phantomdb.cluster.transactions.coordinator import Coordinator
+from phantomdb.cluster.transactions.horizon import REPORT_S, SILENT_S, Horizons
+from phantomdb.cluster.transactions.recovery import Recovery
+from phantomdb.cluster.transactions.serving import Serving
+from phantomdb.cluster.transactions.sweeping import SWEEP_S, Sweeping
+from phantomdb.cluster.transactions.tasks import Future
+from phantomdb.cluster.transactions.ticks import Ticks
+from phantomdb.core.errors import CommitUnknown, GroupUnavailable, RetryableConflict, SnapshotTooOld
+from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.testing.invariants import Violation
+from phantomdb.testing.transactions import simulation
+from phantomdb.testing.transactions.history import Key
+from phantomdb.testing.transactions.sessions import Session
+from tests.support.cluster.mutants import Mutant
+from tests.support.cluster.scenes import A1, A2, B1, B2, LEADERS, R1, R2, SWEPT_S, A, B, Script, script
+
+FREE_S = 3.0                         # after which a dead coordinator has left nothing locked
+
+
+def followers(scene: Script, group: int) -> list[int]:
+    return [node for node in scene.places[group] if node != LEADERS[group]]
+
+
+def outcomes(scene: Script, group: int) -> int:
+    return len([name for name, _ in scene.participant(group).outcomes() if name])
+
+
+# -------------------------------------------------------------------- the coordinator
+
+@pytest.mark.parametrize("isolation", ["serializable", "read committed"])
+def test_the_coordinator_dies_after_each_message(isolation: str) -> None:
+    with script() as scene:
+        ends = []
+        for messages in count(1):
+            sent: list[int] = []
+            scene.intercept = lambda source, *_, sent=sent: bool(source == 5 and sent.append(source))
+            record = scene.start_change([A1, B1], [A1, B1], isolation=isolation)
+            scene.until(lambda: len(sent) >= messages or record.told_ts)     # noqa: B023
+            scene.machines[5].crash()
+            scene.wait(FREE_S)
+            assert not any(scene.participant(group).prepared or scene.participant(group).holders() for group in (A, B))
+            ends.append(scene.look(A1, B1).count(record.number))
+            scene.mend()
+            scene.until(scene.is_at_rest)
+            if record.told_ts:
+                break
+        assert {*ends} == {0, 2}
+        assert ends[-2:] == [2, 2], "once the commit is sent, it needs no coordinator"
+
+
+def test_a_coordinator_that_is_slow_is_not_aborted() -> None:
+    with script() as scene:
+        scene.hold("commit")
+        record = scene.start_change([], [A1, B1])
+        scene.wait(8)
+        scene.let_go()
+        assert scene.end_of(record) == "committed"
+
+
+def test_a_commit_arrives_after_recovery() -> None:
+    with script() as scene:
+        scene.hold("commit")
+        scene.start_change([], [A1, B1])
+        scene.until(lambda: scene.held)
+        scene.machines[5].crash()
+        scene.until(lambda: not scene.is_prepared(B), FREE_S)
+        scene.let_go()
+        scene.wait(1)
+        assert scene.look(A1, B1) == [1, 1]
+
+
+def test_a_prepare_arrives_after_recovery() -> None:
+    with script() as scene:
+        scene.hold("prepare")
+        record = scene.start_change([], [A1, B1])
+        assert scene.end_of(record) == "aborted"
+        scene.wait(1)
+        scene.let_go()
+        scene.until(lambda: scene.is_prepared(B))
+        scene.until(lambda: not scene.is_prepared(B), FREE_S)
+        assert scene.look(A1, B1) == [1, 1]
+
+
+def test_a_commit_without_an_answer_is_fenced_before_it_is_called_failed() -> None:
+    with script() as scene:
+        scene.hold("commit")
+        record = scene.start_change([], [A1])
+        assert (scene.end_of(record), type(record.error)) == ("aborted", RetryableConflict)
+        scene.let_go()
+        scene.wait(1)
+        assert scene.look(A1) == [1]
+
+
+def test_a_commit_whose_anchor_stays_out_of_reach_is_unknown() -> None:
+    with script() as scene:
+        scene.hold("commit")
+        record = scene.start_change([], [A1, B1])
+        scene.until(lambda: scene.held)
+        scene.cut([2], [5])
+        scene.let_go()
+        assert (scene.end_of(record), type(record.error)) == ("unknown", CommitUnknown)
+        assert scene.look(A1, B1) == [record.number] * 2
+
+
+def test_a_program_does_not_conflict_with_its_own_last_commit() -> None:
+    with script() as scene:
+        scene.hold("finish")
+        scene.change([], [A1, B1])
+        record = scene.start_change([], [B1], node=3)
+        scene.wait(0.03)
+        scene.let_go()
+        assert scene.end_of(record) == "committed"
+
+
+# -------------------------------------------------------------------- a group's leader
+
+@pytest.mark.parametrize("has_copy", [False, True], ids=["alone", "a follower has it"])
+@pytest.mark.parametrize(("entry", "group"), [("prepare", B), ("commit", A), ("finish", B)])
+def test_a_leader_dies_with_an_entry_that_has_no_majority(entry: str, group: int, has_copy: bool) -> None:
+    with script() as scene:
+        leader, others = scene.machines[LEADERS[group]], followers(scene, group)
+        scene.hold(entry)
+        record = scene.start_change([A1, B1], [A1, B1])
+        scene.until(lambda: scene.held)
+        scene.drop(group, [(other, leader.number) if has_copy else (leader.number, other) for other in others])
+        scene.let_go()
+        scene.wait(0.1)
+        leader.crash()
+        died = scene.world.now
+        is_committed = entry == "finish" or (entry == "commit" and has_copy)
+        assert scene.end_of(record) == ("committed" if is_committed else "aborted")
+        assert "committed" in (scene.change([], [A2, B2]).outcome for _ in range(2))     # one may go to the dead node
+        assert scene.world.now - died < 1.5
+        assert scene.look(A1, B1) == [record.number if is_committed else 1] * 2
+        assert scene.world.now - died < FREE_S
+
+
+def test_a_finish_is_taken_back_and_repeated() -> None:
+    """Its versions are older than the entries before it, and the deposed leader has them in its memtables."""
+    with script() as scene:
+        scene.hold("finish")
+        record = scene.change([], [A1, B1])
+        scene.change([], [B2], node=3)
+        scene.drop(B, [(4, 2), (4, 3), (2, 4), (3, 4)])
+        scene.let_go()
+        scene.until(lambda: scene.leader_of(B) not in (None, scene.machines[4]))
+        assert scene.look(B1) == [record.number]
+        scene.mend()
+        scene.lead(B, 4)
+        assert scene.look(B1) == [record.number]
+        assert scene.change([B1], [B1]).outcome == "committed"
+
+
+@pytest.mark.parametrize("key", [B1, B2], ids=["written", "read"])
+def test_a_new_leader_holds_what_was_prepared(key: Key) -> None:
+    with script() as scene:
+        scene.hold("commit")
+        record = scene.start_change([A2, B2], [A1, B1])
+        scene.until(lambda: scene.held)
+        scene.lead(B, 3)
+        other = scene.change([], [key], node=3)
+        scene.look(A2)                                       # so the commit comes after it
+        scene.let_go()
+        assert (scene.end_of(record), other.outcome) == ("committed", "aborted")
+
+
+def test_a_new_leader_stamps_above_what_the_old_one_let_be_read() -> None:
+    with script() as scene:
+        writer, commit = scene.paused([], [B1], node=3)
+        scene.look(B1, node=5)
+        scene.lead(B, 3)
+        commit()
+        assert scene.end_of(writer) == "committed"
+
+
+def test_a_deposed_leader_answers_no_read() -> None:
+    with script() as scene:
+        scene.look(B1, node=5)
+        scene.drop(B, [(4, 2), (4, 3), (2, 4), (3, 4)])
+        scene.cut([2, 3], [4])
+        scene.until(lambda: scene.leader_of(B) not in (None, scene.machines[4]))
+        record = scene.change([], [B1], node=3)
+        assert scene.machines[4].replicas[B].is_leading, "it does not know yet"
+        assert scene.look(B1, node=5) == [record.number]
+
+
+def test_a_read_waits_for_a_prepared_writer_and_for_a_majority() -> None:
+    with script() as scene:
+        scene.hold("finish")
+        record = scene.change([], [A1, B1])
+        assert scene.look(A1, B1) == [record.number] * 2
+        scene.let_go()
+        scene.drop(A, [(1, 2), (3, 2)])
+        record = scene.start_change([], [A1])
+        scene.wait(0.05)
+        reader = scene.start_change([A1], [], node=3)
+        scene.wait(0.1)
+        assert not reader.reads
+        scene.mend()
+        assert (scene.end_of(record), scene.end_of(reader), reader.reads[0][2]) == ("committed",) * 2 + (record.number,)
+
+
+def test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_finish() -> None:
+    async def steps(session: Session) -> None:
+        await session.begin()
+        session.record.snapshot, session.record.is_past = writer.told_ts, True
+        await session.read([A1])
+        await session.commit()
+
+    with script() as scene:
+        scene.hold("finish")
+        writer = scene.change([], [A1, B1, B2])
+        reader = scene.begin(scene.machines[3], steps)
+        assert (scene.end_of(reader), reader.reads[0][2]) == ("committed", writer.number)
+
+
+# -------------------------------------------------------------------- the root
+
+def test_the_root_fails_over_to_a_clock_that_is_behind() -> None:
+    with script() as scene:
+        for node in scene.running[1:]:
+            node.clock_error_s = -3600
+        scene.wait(0.1)
+        before = scene.change([], [B1])
+        scene.machines[1].crash()
+        scene.until(lambda: scene.leader_of(ROOT))
+        assert scene.look(B1, node=scene.leader_of(ROOT).number) == [before.number]
+        assert scene.change([], [R1]).told_ts > before.told_ts
+
+
+def test_the_roots_leader_sees_what_groups_have_committed() -> None:
+    with script() as scene:
+        for _ in range(3):                                   # a new bound in the root would hide a mistake
+            record = scene.change([], [B1])
+            assert scene.look(B1, node=1) == [record.number]
+
+
+def test_a_call_does_not_take_a_tick_that_was_asked_for_before_it() -> None:
+    with script() as scene:
+        scene.network.slow[1, 5] = 0.3
+        scene.start_change([], [])
+        scene.wait(0.02)
+        record = scene.change([], [B1], node=3)
+        assert scene.look(B1, node=5) == [record.number]
+
+
+def test_a_tick_waits_for_the_roots_entries_before_it() -> None:
+    with script() as scene:
+        scene.hold("commit")
+        record = scene.start_change([], [R1])
+        scene.until(lambda: scene.held)
+        scene.drop(ROOT, [(1, other) for other in followers(scene, ROOT)])
+        scene.let_go()
+        scene.wait(0.02)
+        reader = scene.start_change([R1], [], node=3)
+        scene.wait(0.1)
+        scene.mend()
+        assert (scene.end_of(record), scene.end_of(reader), reader.reads[0][2]) == ("committed",) * 2 + (record.number,)
+
+
+def test_a_nodes_replica_of_the_root_lags_behind_a_definition() -> None:
+    """R1 stands for a table's definition, which a writer of its rows has read."""
+    with script() as scene:
+        writer, commit = scene.paused([R1], [B1])
+        scene.drop(ROOT, [(1, 4)])
+        scene.change([], [R1], node=3)
+        scene.start_change([B1], [], node=3)                 # so the commit comes after the definition
+        scene.look(A1)
+        commit()
+        scene.wait(0.3)
+        scene.mend()
+        assert scene.end_of(writer) == "aborted"
+
+
+def test_a_commit_fails_when_the_term_of_its_locks_has_ended() -> None:
+    with script() as scene:
+        records = [scene.paused([], [key]) for key in (R2, B1)]
+        scene.lead(ROOT, 3)
+        scene.look(A1, node=5)
+        for record, commit in records:
+            commit()
+            assert scene.end_of(record) == "aborted"
+
+
+# -------------------------------------------------------------------- failures are local
+
+def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_it_as_anchor() -> None:
+    with script() as scene:
+        scene.lead(ROOT, 5)
+        scene.hold("commit")
+        anchored = scene.start_change([], [A1, B1])
+        scene.until(lambda: scene.held)
+        scene.machines[1].crash()
+        scene.machines[2].crash()
+        stopped = [scene.start_change(*keys, node=4) for keys in (([A2], []), ([], [A2]), ([], [A2, B2]), ([B1], []))]
+        for record in stopped:
+            assert (scene.end_of(record, 15), type(record.error)) == ("aborted", GroupUnavailable)
+            assert f"group {A} has no leader" in str(record.error)
+            assert "no connection to 1, 2" in str(record.error)
+        assert scene.end_of(anchored) == "unknown"
+        began = scene.world.now
+        assert scene.change([B2, R1], [B2, R1]).outcome == "committed"
+        assert scene.world.now - began < 0.1
+
+
+# -------------------------------------------------------------------- read committed
+
+@pytest.mark.parametrize("group", [A, B, ROOT], ids=["written", "read", "the root"])
+def test_claims_are_lost_with_their_leader(group: int) -> None:
+    with script() as scene:
+        record, commit = scene.paused([B1, R1], [A1], isolation="read committed")
+        assert [scene.change([], [key], node=3).outcome for key in (A1, B1, R1)] == ["aborted"] * 3
+        scene.lead(group, 3)
+        assert scene.change([], [{A: A1, B: B1, ROOT: R1}[group]], node=3).outcome == "committed"
+        commit()
+        assert (scene.end_of(record), type(record.error)) == ("aborted", RetryableConflict)
+
+
+def test_claims_last_as_long_as_their_coordinator() -> None:
+    with script() as scene:
+        scene.paused([B1, R1], [A1], isolation="read committed")
+        scene.wait(20)
+        assert scene.change([], [A1], node=3).outcome == "aborted"
+        scene.machines[5].crash()
+        scene.machines[5].start()
+        scene.wait(FREE_S)
+        assert scene.change([], [A1, B1, R1], node=3).outcome == "committed"
+
+
+def test_claims_in_the_root_last_until_the_decision() -> None:
+    with script() as scene:
+        _, commit = scene.paused([R1], [A1], isolation="read committed")
+        scene.hold("commit")
+        commit()
+        scene.until(lambda: scene.held)
+        scene.cut([1], [5])
+        scene.until(lambda: not scene.participant(ROOT).holders(), FREE_S)
+        scene.change([], [R1], node=3)
+        scene.look(A2, node=2)
+        scene.change([], [A2], node=2)
+        scene.let_go()
+        scene.wait(1)
+        assert scene.look(A1) == [1]
+
+
+def test_a_settle_that_was_held_up_does_not_bring_lost_claims_back() -> None:
+    with script() as scene:
+        pause: Future[None] = Future()
+
+        async def steps(session: Session) -> None:
+            for key in (B1, B2):
+                await session.begin()
+                assert await session.settle([key])
+            await pause
+            await session.commit()
+
+        scene.hold("settle")
+        record = scene.begin(scene.machines[5], steps, "read committed")
+        scene.until(lambda: scene.held)
+        scene.intercept = None
+        scene.until(lambda: len(record.writes) == 2)
+        scene.lead(B, 3)
+        scene.lead(B, 4)
+        assert scene.change([], [B2], node=3).outcome == "committed"
+        scene.let_go()
+        scene.wait(0.1)
+        pause.set(None)
+        assert scene.end_of(record) == "aborted"
+
+
+def test_the_settling_of_a_cancelled_statement_does_not_bring_lost_claims_back() -> None:
+    with script() as scene:
+        pause: Future[None] = Future()
+
+        async def steps(session: Session) -> None:
+            await session.begin()
+            session.node.agent.tasks.start(session.node.agent.coordinator.settle(session._work(set(), {B1})))
+            await session.node.agent.tasks.sleep(0.2)
+            assert await session.settle([B2])
+            await pause
+            await session.commit()
+
+        scene.hold("settle")
+        record = scene.begin(scene.machines[5], steps, "read committed")
+        scene.until(lambda: scene.held)
+        scene.intercept = None
+        scene.until(lambda: record.writes)
+        scene.lead(B, 3)
+        scene.lead(B, 4)
+        assert scene.change([], [B2], node=3).outcome == "committed"
+        scene.let_go()
+        scene.wait(0.1)
+        pause.set(None)
+        assert scene.end_of(record) == "aborted"
+
+
+# -------------------------------------------------------------------- what is kept, and for how long
+
+def test_outcomes_are_swept_and_then_nothing_is_written() -> None:
+    with script() as scene:
+        for keys in ([A1, B1], [B1], [R1]):
+            scene.change([], keys)
+        assert all(outcomes(scene, group) for group in (A, B, ROOT))
+        scene.look(A1)
+        scene.wait(SWEPT_S)
+        assert not any(outcomes(scene, group) for group in (A, B, ROOT))
+        before = [scene.participant(group).last for group in (A, B, ROOT)]
+        scene.wait(2 * SWEEP_S)
+        assert [scene.participant(group).last for group in (A, B, ROOT)] == before
+
+
+def test_an_outcome_stays_while_a_group_is_prepared() -> None:
+    with script() as scene:
+        scene.hold("finish")
+        record = scene.change([], [A1, B1])
+        scene.machines[5].crash()
+        scene.machines[5].start()
+        scene.hold("resolve", source=4)
+        scene.look(A2)
+        scene.wait(SWEPT_S)
+        scene.held.clear()
+        scene.let_go()
+        assert scene.look(A1, B1) == [record.number] * 2
+
+
+def test_a_coordinator_that_asks_after_the_sweep_is_not_told_aborted() -> None:
+    with script() as scene:
+        scene.hold("commit")
+        record = scene.start_change([], [A1])
+        scene.until(lambda: scene.held)
+        scene.cut([2], [5])
+        scene.machines[5].paused_until = scene.world.now + SWEPT_S + SWEEP_S
+        scene.let_go()
+        scene.wait(0.1)
+        scene.look(A1)
+        scene.wait(SWEPT_S)
+        assert not outcomes(scene, A)
+        scene.network.heal()
+        assert scene.end_of(record) == "unknown"
+
+
+@pytest.mark.parametrize("is_silent", [False, True])
+def test_groups_keep_the_versions_of_a_snapshot_unless_its_node_is_silent(is_silent: bool) -> None:
+    with script() as scene:
+        pause: Future[None] = Future()
+
+        async def steps(session: Session) -> None:
+            await session.begin()
+            await pause
+            await session.read([B1])
+            await session.commit()
+
+        reader = scene.begin(scene.machines[5], steps)
+        scene.wait(0.1)
+        scene.cut([5] * is_silent, [1])
+        for _ in range(2):
+            scene.change([], [B1], node=3)
+            scene.wait(SILENT_S + 2 * REPORT_S)
+        scene.machines[4].replicas[B].store.compact()
+        pause.set(None)
+        scene.end_of(reader)
+        assert type(reader.error) is SnapshotTooOld if is_silent else reader.outcome == "committed"
+
+
+# ---- planted mistakes
+
+MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
+    # time
+    "a call takes a tick that was asked for before it": (
+        Mutant(Ticks, "_ask", "future.set(tick)", "future.set(tick); self._next and self._next.set(tick)", "real time"),
+        test_a_call_does_not_take_a_tick_that_was_asked_for_before_it),
+    "a tick is answered while the root's entries before it lack a majority": (
+        Mutant(_Term, "_issue", "await leadership.committed(index)", "index = leadership.replica.visible", "reads"),
+        test_a_tick_waits_for_the_roots_entries_before_it),
+    "a tick is used before the root's replica has its entry": (
+        Mutant(Ticks, "adopt", "root.visible < tick.index", "self._host.number != 4 and root.visible < tick.index",
+               "isolation"),
+        test_a_nodes_replica_of_the_root_lags_behind_a_definition),
+    "a new leader of the root ignores the bound": (
+        Mutant(Clock, "before_leading", "if rows else 0", "if False else 0", "real time|timestamps"),
+        test_the_root_fails_over_to_a_clock_that_is_behind),
+    "the root's leader takes its newest entry for the present": (
+        Mutant(_Term, "_issue", "self._ticks.advance(ts + ROOM - 2)", "pass", "real time"),
+        test_the_roots_leader_sees_what_groups_have_committed),
+    "a group's new leader takes no tick": (
+        Mutant(Serving, "_begin", "(await self._ticks.take(needs_room=True)).ts", "0", "reads"),
+        test_a_new_leader_stamps_above_what_the_old_one_let_be_read),
+    # reads
+    "a leader reads without its lease": (
+        Mutant(Serving, "_read", "await leadership.confirm()", "pass", "reads"),
+        test_a_deposed_leader_answers_no_read),
+    "a read waits neither for a prepared writer nor for a majority": (
+        Mutant(Participant, "_read", "leading.close_past(batch, snapshot)\n        return leading.get",
+               "return leading.get", "reads"),
+        test_a_read_waits_for_a_prepared_writer_and_for_a_majority),
+    # commits
+    "the anchor may stamp below a prepare": (
+        Mutant(Serving, "_commit", "commit.above,", "0,", "reads"),
+        test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_finish),
+    "the anchor does not validate what was read in the root": (
+        Mutant(Serving, "_commit", "commit.root_part is None", "True", "isolation"),
+        test_a_nodes_replica_of_the_root_lags_behind_a_definition),
+    "a finish gives its versions a timestamp of its own": (
+        Mutant(Serving, "finish", "name, outcome.ts)", "name, outcome.ts and outcome.ts + 2)", "atomic"),
+        test_a_finish_is_taken_back_and_repeated),
+    "a prepare is answered before it has a majority": (
+        Mutant(Serving, "_prepare", "await leadership.committed(ts)", "pass", "atomic"),
+        partial(test_a_leader_dies_with_an_entry_that_has_no_majority, "prepare", B, False)),
+    # recovery
+    "a new leader holds nothing of what is prepared": (
+        Mutant(Participant, "_find_prepared", "self._leading.hold(prepared.holding, _claimed(part), stamp)", "pass",
+               "isolation"),
+        partial(test_a_new_leader_holds_what_was_prepared, B2)),
+    "the anchor says aborted, and writes nothing": (
+        Mutant(Participant, "resolve", "entry = encode([(key, None)], self._slot)", "return 0, last", "atomic"),
+        test_a_commit_arrives_after_recovery),
+    "a coordinator aborts when the anchor does not answer": (
+        Mutant(Coordinator, "_decide", "await self._resolve(anchor, attempt.name)", "ABORTED", "outcome|atomic"),
+        test_a_commit_without_an_answer_is_fenced_before_it_is_called_failed),
+    "nobody asks for a transaction that stays prepared": (
+        Mutant(Recovery, "_note", "leadership not in self._watched", "False", "liveness"),
+        test_a_commit_arrives_after_recovery),
+    "outcomes are swept while a group is prepared": (
+        Mutant(Sweeping, "sweep", " and name not in needed", "", "atomic"),
+        test_an_outcome_stays_while_a_group_is_prepared),
+    "an outcome that was swept counts as an abort": (
+        Mutant(Coordinator, "_resolve", "not resolved.is_certain", "False", "outcome"),
+        test_a_coordinator_that_asks_after_the_sweep_is_not_told_aborted),
+    # read committed
+    "claims count whichever request has taken them": (
+        Mutant(Coordinator, "_claims", "self._tokens.get(work.holder, {}).get(group, 0)", "0", "isolation"),
+        test_a_settle_that_was_held_up_does_not_bring_lost_claims_back),
+    "the tokens of a cancelled statement count": (
+        Mutant(Coordinator, "settle", "dict(self._tokens.get(work.holder, ()))", "self._tokens.get(work.holder, {})",
+               "isolation"),
+        test_the_settling_of_a_cancelled_statement_does_not_bring_lost_claims_back),
+    "a group decides a transaction that has claims in the root": (
+        Mutant(Coordinator, "_decide", "_anchor_of(work)", "work.written[0]", "isolation"),
+        test_claims_in_the_root_last_until_the_decision),
+}
+FIRSTS = {mutant.complaint: name for name, (mutant, _) in reversed(MUTANTS.items())}.values()    # one for each checker
+
+
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.long] * (name not in FIRSTS))
+                                  for name in MUTANTS])
+def test_mistakes_are_found(name: str) -> None:
+    mutant, case = MUTANTS[name]
+    with mutant.patch(), pytest.raises(Violation, match=f"^({mutant.complaint}):"):
+        case()
+
+
+def test_a_snapshot_fails_if_the_horizon_ignores_it() -> None:
+    with Mutant(Horizons, "_report", "oldest_snapshot(engine) or present", "present", "").patch(), pytest.raises(
+            AssertionError):
+        test_groups_keep_the_versions_of_a_snapshot_unless_its_node_is_silent(False)
+
+
+def test_a_replica_that_differs_from_its_log_is_found() -> None:
+    rows = mock.patch.object(simulation, "decode", return_value=[(B1.stored, b"7", None)])
+    with pytest.raises(Violation, match=r"^replicas:"), rows, script():
+        pass
+
+
+def test_an_error_in_a_task_is_found() -> None:
+    with (pytest.raises(Violation, match=r"^errors: KeyError"), script() as scene,
+          mock.patch.object(Participant, "finish", side_effect=KeyError)):
+        scene.wait(scene.change([], [A1, B1]).began + 0.1 - scene.world.now)

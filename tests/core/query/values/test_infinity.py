@@ -1,0 +1,63 @@
+"""infinity and -infinity. tests/postgresql/scripts/infinity.sql has what PostgreSQL says of them."""
+from __future__ import annotations
+
+import copy
+import datetime
+from collections.abc import Iterator
+
+import pytest
+
+from phantomdb.core.catalog.codec import decode, encode
+from phantomdb.core.errors.statements import DatetimeOutOfRange
+from phantomdb.core.plans import plan
+from phantomdb.core.values import DATE
+from phantomdb.core.values.infinite import infinite
+from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.protocol.values import packed, unpacked
+from tests.support.sql.database import sql_database
+
+ALL = [infinite(*kind, sign) for kind in ((False, False), (True, False), (True, True)) for sign in (1, -1)]
+
+
+@pytest.fixture
+def sql() -> Iterator[SqlSession]:
+    with sql_database("CREATE TABLE price (id integer PRIMARY KEY, until date DEFAULT 'infinity', at timestamptz)"
+                      ) as session:
+        yield session
+
+
+@pytest.mark.parametrize("value", ALL, ids=lambda value: f"{type(value).__name__} {value}")
+def test_it_stays_what_it_is(value: datetime.date) -> None:
+    assert copy.deepcopy(value) is value
+    assert unpacked(packed([value])) == [value] and value + datetime.timedelta(3) is value
+    literal = plan.Literal(DATE, value)
+    assert decode(encode(literal), plan.Literal) == literal
+    with pytest.raises(DatetimeOutOfRange):
+        value - value
+
+
+def test_its_order() -> None:
+    days = [ALL[1], datetime.date.min, datetime.date.max, ALL[0]]
+    assert sorted([days[3], days[0], days[2], days[1]]) == days
+    assert days[2] != days[3] and days[2] < days[3] and not days[3] < days[2]
+
+
+def test_rows(sql: SqlSession) -> None:
+    sql.execute("INSERT INTO price (id, at) VALUES (1, '-infinity'), (2, now())")
+    (_, until, at), _ = sql.execute("SELECT * FROM price ORDER BY id").fetchall()
+    assert (until, at, str(until), until.year) == (ALL[0], ALL[5], "infinity", 9999)
+    for number in range(3, 6):                               # as programs write back what they have read
+        sql.execute("INSERT INTO price VALUES (?, ?, ?)", [number, until, at])
+    assert sql.execute("SELECT count(*) FROM price WHERE until = ? AND at = ?", [until, at]).scalar() == 4
+    sums = sql.execute("SELECT until, sum(price.id) FROM price, generate_series(1, 9000) GROUP BY until").fetchall()
+    assert sums == [(until, 135000)]
+    assert sql.execute("SELECT until FROM price").arrow().to_pylist()[0] == {"until": datetime.date.max}
+
+
+def test_other_classes_of_programs(sql: SqlSession) -> None:
+    class Frozen(datetime.datetime):
+        """As libraries for tests have them."""
+
+    moment = Frozen(2024, 1, 2, tzinfo=datetime.UTC)
+    assert sql.execute("SELECT ?::text, isfinite(?), ?::date", [moment] * 3).fetchall() == [
+        ("2024-01-02 00:00:00+00", True, datetime.date(2024, 1, 2))]

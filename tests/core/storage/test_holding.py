@@ -1,0 +1,216 @@
+"""Functions of run() that were refused once: others wait for them then, so that they are not refused again."""
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
+from math import inf
+from typing import Any
+
+import pytest
+
+import phantomdb
+from phantomdb.client import turns
+from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.storage import transactions
+from tests.support.server.served import shared_database
+
+
+def set_hold_max(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
+    monkeypatch.setattr(transactions, "HOLD_MAX_S", seconds)
+    monkeypatch.setattr(turns, "HOLD_MAX_S", seconds)
+
+
+@pytest.fixture(params=["open", "connect"])
+def db(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+    set_hold_max(monkeypatch, inf)                           # a pause of the machine makes no function slow
+    setup = "CREATE TABLE item (id integer PRIMARY KEY, n integer); INSERT INTO item VALUES (1, 0), (2, 0)"
+    if request.param == "open":
+        with phantomdb.open(":memory:") as database:
+            database.sql(setup)
+            yield database
+    else:
+        with shared_database(setup) as url, phantomdb.connect(url) as database:
+            yield database
+
+
+def rows(db: Any) -> list[Any]:
+    found: list[Any] = db.sql("SELECT id, n FROM item ORDER BY id").fetchall()
+    return found
+
+
+READS: dict[str, Callable[[Any], object]] = {
+    "a row": lambda txn: txn.sql("SELECT n FROM item WHERE id = 1").fetchall(),
+    "all rows": lambda txn: txn.sql("SELECT sum(n) FROM item").fetchall(),
+    "a change": lambda txn: txn.sql("UPDATE item SET n = n + 1 WHERE id = 1"),
+    "a range": lambda txn: txn.sql("SELECT count(*) FROM item WHERE id < 10 AND n >= 0").fetchall()}
+
+
+@pytest.mark.parametrize("name", READS)
+def test_others_wait_from_the_second_try_on(db: Any, name: str) -> None:
+    """As often as it is tried, somebody changes what it has read before it goes on."""
+    tries = []
+    with ThreadPoolExecutor(1) as pool:
+        def work(txn: Any) -> None:
+            tries.append(1)
+            READS[name](txn)
+            other = pool.submit(db.sql, "UPDATE item SET n = n + 10 WHERE id = 1")
+            if len(tries) == 1:
+                other.result()
+            else:
+                time.sleep(0.1)
+                assert not other.done(), "it waits"
+            txn.sql("UPDATE item SET n = n + 100 WHERE id = 2")
+
+        db.run(work)
+        assert len(tries) == 2
+    assert rows(db) == [(1, 20 + (name == "a change")), (2, 100)]
+
+
+def test_a_row_that_would_be_new_waits(db: Any) -> None:
+    tries = []
+    with ThreadPoolExecutor(1) as pool:
+        def work(txn: Any) -> None:
+            tries.append(1)
+            count = txn.sql("SELECT count(*) FROM item").fetchone()[0]
+            other = pool.submit(db.sql, "INSERT INTO item VALUES (?, 0)", [10 + len(tries)])
+            if len(tries) == 1:
+                other.result()
+            else:
+                time.sleep(0.05)
+            assert txn.sql("SELECT count(*) FROM item").fetchone()[0] == count
+            txn.sql("UPDATE item SET n = ?", [count])
+
+        db.run(work)
+    assert rows(db) == [(1, 3), (2, 3), (11, 3), (12, 0)]
+
+
+def test_what_takes_long_holds_up_nobody(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    set_hold_max(monkeypatch, 0.0)
+    tries = []
+
+    def work(txn: Any) -> None:
+        tries.append(1)
+        txn.sql("SELECT n FROM item WHERE id = 1").fetchall()
+        if len(tries) < 4:
+            db.sql("UPDATE item SET n = n + 10 WHERE id = 1")
+        txn.sql("UPDATE item SET n = n + 1 WHERE id = 2")
+
+    db.run(work)
+    assert len(tries) == 4 and rows(db) == [(1, 30), (2, 1)]
+
+
+def test_a_function_that_was_slow_once_holds_its_reads_when_it_is_fast_again(
+        db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    tries = []
+    with ThreadPoolExecutor(1) as pool:
+        def work(txn: Any) -> None:
+            tries.append(1)
+            set_hold_max(monkeypatch, 0.0 if len(tries) == 1 else inf)
+            txn.sql("SELECT n FROM item WHERE id = 1").fetchall()
+            other = pool.submit(db.sql, "UPDATE item SET n = n + 10 WHERE id = 1")
+            assert bool(wait([other], None if len(tries) < 3 else 0.1).done) == (len(tries) < 3)
+            txn.sql("UPDATE item SET n = n + 1 WHERE id = 2")
+
+        db.run(work)
+    assert len(tries) == 3 and rows(db) == [(1, 30), (2, 1)]
+
+
+def test_counters_under_statements_that_stand_alone(db: Any) -> None:
+    """Each kind gets on, and nothing is lost."""
+    stop, counts = threading.Event(), [0] * 4
+
+    def alone(me: int) -> None:
+        db.sql("UPDATE item SET n = n + 1 WHERE id = 1")
+
+    def together(me: int) -> None:
+        def work(txn: Any) -> None:
+            found, = txn.sql("SELECT n FROM item WHERE id = 1").fetchone()
+            txn.sql("UPDATE item SET n = ? WHERE id = 1", [found + 1])
+
+        db.run(work)
+
+    def go(me: int) -> None:
+        while not stop.is_set() or not counts[me]:
+            (alone, together)[me % 2](me)
+            counts[me] += 1
+
+    with ThreadPoolExecutor() as pool:
+        writers = [pool.submit(go, me) for me in range(4)]
+        time.sleep(1)
+        stop.set()
+        for writer in writers:
+            writer.result()
+    assert rows(db)[0] == (1, sum(counts))
+
+
+def test_no_two_rest_on_what_the_other_changes(db: Any) -> None:
+    """Write skew: of two rows one may be 0, and never both."""
+    db.sql("UPDATE item SET n = 1")
+
+    def leave(me: int) -> None:
+        def work(txn: Any) -> None:
+            if txn.sql("SELECT sum(n) FROM item").fetchone()[0] > 1:
+                txn.sql("UPDATE item SET n = 0 WHERE id = ?", [me])
+
+        def come(txn: Any) -> None:
+            txn.sql("UPDATE item SET n = 1 WHERE id = ?", [me])
+
+        for _ in range(60):
+            db.run(work)
+            assert db.sql("SELECT sum(n) FROM item").fetchone()[0] > 0
+            db.run(come)
+
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(leave, (1, 2)))
+
+
+def test_two_that_would_wait_for_each_other(db: Any) -> None:
+    """One of them begins anew."""
+    def swap(first: int) -> None:
+        def work(txn: Any) -> None:
+            for place in (first, 3 - first):
+                found, = txn.sql("SELECT n FROM item WHERE id = ?", [place]).fetchone()
+                txn.sql("UPDATE item SET n = ? WHERE id = ?", [found + 1, place])
+
+        for _ in range(50):
+            db.run(work)
+
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(swap, (1, 2)))
+    assert rows(db) == [(1, 100), (2, 100)]
+
+
+def test_keys_and_documents_count_as_well(db: Any) -> None:
+    """They are looked at again before the next statement, and at the commit."""
+    db.kv.put(b"a", b"0")
+    place = db.collection("place")
+    place.insert_one({"_id": 1, "n": 0})
+
+    def count(me: int) -> None:
+        def work(txn: Any) -> None:
+            value = int(txn.kv.get(b"a") or 0)
+            found = txn.collection("place").find_one({"_id": 1})
+            assert found is not None
+            txn.kv.put(b"a", b"%d" % (value + 1))
+            txn.collection("place").replace_one({"_id": 1}, {"n": found["n"] + 1})
+
+        for _ in range(20):
+            db.run(work)
+
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(count, range(3)))
+    assert db.kv.get(b"a") == b"60" and place.find_one({}) == {"_id": 1, "n": 60}
+
+
+def test_the_level_stays(db: Any) -> None:
+    tries = []
+
+    def work(txn: Any) -> Any:
+        tries.append(1)
+        if len(tries) == 1:
+            raise RetryableConflict
+        return txn.sql("SHOW transaction_isolation").fetchone()[0]
+
+    assert db.run(work) == "serializable"

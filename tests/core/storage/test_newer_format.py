@@ -1,0 +1,55 @@
+"""A definition that the released version cannot read raises the folder's format, and waits for a cluster's finalize."""
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from phantomdb.core.catalog import codec, newer
+from phantomdb.core.errors.statements import FeatureNotSupported
+from tests.support.paths import TESTS
+
+OLD = "CREATE TABLE t (id serial PRIMARY KEY, name text UNIQUE CHECK (name <> '')); CREATE VIEW v AS TABLE t"
+NEWER = ("CREATE ROLE member", "GRANT SELECT ON v TO PUBLIC", "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
+         "CREATE TABLE p (n int) PARTITION BY RANGE (n)", "CREATE TYPE pair AS (a int, b int)",
+         "CREATE TABLE h (n int PRIMARY KEY) PARTITION BY HASH (n)")
+
+
+def format_of(folder: Path) -> str:
+    return (folder / "FORMAT").read_text().split()[0]
+
+
+@pytest.mark.parametrize("text", NEWER)
+def test_it_raises_the_format_of_the_folder_and_its_copies(tmp_path: Path, text: str) -> None:
+    with phantomdb.open(tmp_path / "db", durability="none") as db:
+        db.store.is_finalized = lambda: False
+        db.sql(OLD)
+        with pytest.raises(FeatureNotSupported, match="cluster finalize"):
+            db.sql(text)
+        del db.store.is_finalized
+        db.sql("CREATE INDEX ON t (name, id)")
+        assert format_of(tmp_path / "db") == "1"
+        db.sql(text)
+        db.checkpoint(tmp_path / "copy")
+    phantomdb.open(tmp_path / "db", replicated=True).close()
+    assert format_of(tmp_path / "db") == format_of(tmp_path / "copy") == "3"
+
+
+def test_every_class_and_field_is_released_or_known_to_be_newer() -> None:
+    lines = (TESTS / "samples" / "catalog-799e944.txt").read_text().splitlines()
+    released = {tag: set(names) for tag, *names in map(str.split, lines)}
+    assert set(codec._tags().values()) - released.keys() == newer._CLASSES
+    assert {tag: added for tag, names in released.items()
+            if (added := codec._shape(tag).checks.keys() - names)} == newer._FIELDS
+
+
+def test_what_only_describes_is_left_out_until_the_upgrade_is_finalized(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path, durability="none") as db:
+        db.store.is_finalized = lambda: False
+        db.sql("""CREATE EXTENSION pgcrypto; CREATE TABLE d (a varchar COLLATE "C", b json, c oid[] DEFAULT '{}');
+                  CREATE INDEX i ON d USING hash (a text_ops); COMMENT ON INDEX i IS 'x'; COMMENT ON TABLE d IS 'kept';
+                  ALTER TABLE d ADD CHECK (a <> '') NOT VALID; CREATE VIEW v AS SELECT b, a::name FROM d""")
+    assert format_of(tmp_path) == "1"
+    with phantomdb.open(tmp_path, durability="none") as db:
+        assert db.sql("SELECT count(*), obj_description('d'::regclass) FROM v").fetchone() == (0, "kept")

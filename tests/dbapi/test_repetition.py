@@ -1,0 +1,136 @@
+"""Transactions that meet a conflict are repeated where nobody can tell, and only there."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
+from typing import Any
+
+import pytest
+import sqlalchemy as sa
+from sqlalchemy.dialects import registry
+
+from phantomdb import dbapi
+from tests.support.server.served import shared_database
+
+registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
+
+Pair = tuple[dbapi.Connection, dbapi.Connection]
+
+
+@pytest.fixture(params=["embedded", "shared"])
+def pair(request: pytest.FixtureRequest) -> Iterator[Pair]:
+    """Two connections to a table with the rows (1, 0) and (2, 0); the first one repeats its transactions."""
+    with nullcontext(":memory:repetition") if request.param == "embedded" else shared_database() as url:
+        one, two = dbapi.connect(url), dbapi.connect(url)
+        one.execute("CREATE TABLE item (id integer PRIMARY KEY, n integer)")
+        one.execute("INSERT INTO item VALUES (1, 0), (2, 0)")
+        one.commit()
+        one._repeat_conflicts()
+        yield one, two
+        one.close()
+        two.close()
+
+
+def change(connection: dbapi.Connection) -> None:
+    """What the other one has in its way."""
+    connection.execute("UPDATE item SET n = n + 10 WHERE id = 1")
+    connection.commit()
+
+
+def rows(connection: dbapi.Connection) -> list[Any]:
+    connection.rollback()
+    return connection.execute("SELECT * FROM item ORDER BY id").fetchall()
+
+
+BUMP = "UPDATE item SET n = n + 1 WHERE id = 1"
+
+
+@pytest.mark.parametrize("statements", [
+    [BUMP], ["SELECT id FROM item WHERE id = 1", BUMP], ["SAVEPOINT a", BUMP, "ROLLBACK TO a", BUMP, "RELEASE a"],
+    ["INSERT INTO item VALUES (3, 0)", BUMP, "DELETE FROM item WHERE id = 3"]])
+def test_a_transaction_that_would_have_given_the_same_is_repeated(pair: Pair, statements: list[str]) -> None:
+    one, two = pair
+    for statement in statements:
+        one.execute(statement).fetchall() if statement.startswith("SELECT") else one.execute(statement)
+    change(two)
+    one.commit()
+    assert rows(one) == [(1, 11), (2, 0)]
+
+
+def test_many_rows_of_parameters_are_repeated(pair: Pair) -> None:
+    one, two = pair
+    one.executemany("UPDATE item SET n = n + ? WHERE id = ?", [(1, 1), (2, 2)])
+    change(two)
+    one.commit()
+    assert rows(one) == [(1, 11), (2, 2)]
+
+
+@pytest.mark.parametrize("statement", [
+    "SELECT n FROM item WHERE id = 1", "UPDATE item SET n = n + 1 WHERE id = 1 RETURNING n", "SELECT sum(n) FROM item",
+    "UPDATE item SET n = 5 WHERE n < 10", "CREATE TABLE other (id integer)"])
+def test_what_the_program_may_have_decided_by_is_a_conflict(pair: Pair, statement: str) -> None:
+    """Nothing is lost: it would be, if the number that the program has computed were written."""
+    one, two = pair
+    one.execute(statement)
+    one.execute("UPDATE item SET n = 1 WHERE id = 1")
+    change(two)
+    with pytest.raises(dbapi.OperationalError) as caught:
+        one.commit()
+    assert caught.value.sqlstate == "40001" and not one.in_transaction
+    assert rows(one) == [(1, 10), (2, 0)]
+
+
+def test_without_being_asked_nothing_is_repeated(pair: Pair) -> None:
+    one, two = pair
+    two.execute(BUMP)
+    change(one)
+    with pytest.raises(dbapi.OperationalError):
+        two.commit()
+
+
+def test_an_error_is_no_reason_to_begin_anew(pair: Pair) -> None:
+    one, two = pair
+    one.execute(BUMP)
+    with pytest.raises(dbapi.IntegrityError):
+        one.execute("INSERT INTO item VALUES (1, 1)")
+    change(two)
+    with pytest.raises(dbapi.InternalError):
+        one.execute("SELECT 1")
+    assert rows(one) == [(1, 10), (2, 0)]
+
+
+def test_after_a_conflict_the_program_has_to_roll_back(pair: Pair) -> None:
+    one, two = pair
+    one.execute("SELECT n FROM item WHERE id = 1")
+    change(two)
+    with pytest.raises(dbapi.OperationalError):              # it locks, and so meets the conflict before the end
+        one.execute("SELECT n FROM item WHERE id = 1 FOR UPDATE")
+        one.execute("UPDATE item SET n = 1 WHERE id = 1")
+        one.commit()
+    one.rollback()
+    assert one.execute("SELECT n FROM item WHERE id = 1").fetchone() == (10,)
+
+
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_engines_count_right_with_many_threads(is_shared: bool) -> None:
+    with shared_database() if is_shared else nullcontext("phantomdb:///:memory:") as url:
+        count_with_threads(url)
+
+
+def count_with_threads(url: str) -> None:
+    engine = sa.create_engine(url, pool_size=6)
+    item = sa.Table("item", sa.MetaData(), sa.Column("id", sa.Integer, primary_key=True), sa.Column("n", sa.Integer))
+    item.metadata.create_all(engine)
+    with engine.begin() as connection:
+        connection.execute(item.insert().values(id=1, n=0))
+
+    def count(_number: int) -> None:
+        with engine.begin() as connection:
+            connection.execute(item.update().values(n=item.c.n + 1))
+
+    with ThreadPoolExecutor(6) as threads:
+        list(threads.map(count, range(60)))
+    with engine.connect() as connection:
+        assert connection.scalar(sa.select(item.c.n)) == 60
+    engine.dispose()

@@ -1,0 +1,170 @@
+"""The pages tell the truth: their Python runs, the options are those of the code, named tests exist."""
+from __future__ import annotations
+
+import ast
+import os
+import re
+import runpy
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from tests.support.pages import PYTHON_BLOCK
+from tests.support.paths import ROOT
+
+PAGES = [*sorted(ROOT.glob("*.md")), ROOT / "clients/javascript/README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+MODULE = re.compile(r"`((?:[\w.]+/)*\w+\.(?:pyx|pxd|py))\b")
+ELSEWHERE = ("slt_runner.py",)       # docs/conformance.md says so
+FOLDER = re.compile(r"""(?:(?:open|connect|MongoClient)\("|phantomdb:///)(\w+)\"""")
+SOURCE_FOLDERS = "phantomdb", "core", "frontends", "cluster", "tests", "asv_bench", "docs"
+PATH = re.compile(rf"`((?:{'|'.join(SOURCE_FOLDERS)}|clients)/[\w./-]*)`")
+TEST_NAME = re.compile(r"`(tests/[\w/]+\.py)(?:::(\w+))?`")
+
+
+def python_of(page: Path) -> str:
+    """All Python of a page as one program with the page's own line numbers."""
+    text = page.read_text("utf-8")
+    lines = [""] * (text.count("\n") + 1)
+    for found in PYTHON_BLOCK.finditer(text):
+        first = text.count("\n", 0, found.start(1))
+        block = found[1].splitlines()
+        lines[first:first + len(block)] = block
+    return "\n".join(lines)
+
+
+def named_tests(page: Path) -> list[tuple[str, str]]:
+    return TEST_NAME.findall(page.read_text("utf-8"))
+
+
+@pytest.mark.parametrize("page", [page for page in PAGES if python_of(page).strip()], ids=lambda page: page.stem)
+def test_python_runs(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    program = tmp_path / f"{page.stem}.py"
+    program.write_text(python_of(page), "utf-8")
+    for _ in range(2):                                       # as often as one likes
+        runpy.run_path(str(program))
+
+
+def test_each_page_has_folders_of_its_own() -> None:
+    """Whoever types the examples of two pages in one place must not find the tables of the other."""
+    pages: dict[str, str] = {}
+    for page in PAGES:
+        for folder in set(FOLDER.findall(python_of(page))):
+            assert folder not in pages, f"{page.name} and {pages[folder]} both use the folder {folder!r}"
+            pages[folder] = page.name
+    assert len(pages) > 5
+
+
+@pytest.mark.parametrize("name", ["errors", "options"])
+def test_made_page_is_up_to_date(name: str) -> None:
+    made = runpy.run_path(str(ROOT / "docs" / f"make_{name}.py"))["PAGE"]
+    assert (ROOT / "docs" / f"{name}.md").read_text("utf-8") == made, f"make it again: python docs/make_{name}.py"
+
+
+def test_the_chart_has_the_figures_of_the_benchmarks() -> None:
+    chart = runpy.run_path(str(ROOT / "docs" / "make_chart.py"))["chart"]()
+    assert (ROOT / "docs" / "peers.svg").read_text("utf-8") == chart, "make it again: python docs/make_chart.py"
+
+
+def test_changelog_and_node_client_have_this_version() -> None:
+    assert f"\n## {phantomdb.__version__}\n" in (ROOT / "CHANGELOG.md").read_text("utf-8")
+    assert f'"version": "{phantomdb.__version__}"' in (ROOT / "clients/javascript/package.json").read_text("utf-8")
+
+
+def module_paths() -> list[str]:
+    """From the root of the project, with a slash before them."""
+    return ["/setup.py", *(f"/{path.relative_to(ROOT).as_posix()}"
+                           for folder in SOURCE_FOLDERS for path in (ROOT / folder).rglob("*.p*"))]
+
+
+def test_named_modules_exist() -> None:
+    """Pages name modules by the end of their path; the scripts of another project are not among them."""
+    modules = module_paths()
+    wrong = {f"{page.name}: {name}" for page in PAGES for name in MODULE.findall(page.read_text("utf-8"))
+             if name not in ELSEWHERE and not any(module.endswith(f"/{name}") for module in modules)}
+    assert not wrong, wrong
+
+
+def test_named_paths_exist() -> None:
+    """Folders and files of any kind, if their path begins at the root. An extension may be named without suffix."""
+    paths = [(page, path) for page in PAGES for path in PATH.findall(page.read_text("utf-8"))]
+    wrong = {f"{page.name}: {path}" for page, path in paths
+             if not any((ROOT / f"{path}{suffix}").exists() for suffix in ("", ".pyx"))}
+    assert paths and not wrong, wrong
+
+
+def test_proofs_name_code_that_exists() -> None:
+    """In the last column, each name belongs to the module that is named before it."""
+    modules, wrong = module_paths(), []
+    for mutation in re.findall(r"^\|.*\|(.*)\|$", (ROOT / "docs" / "proofs.md").read_text("utf-8"), re.MULTILINE):
+        module, words = "", set()
+        for code in re.findall(r"`([^`]+)`", mutation):
+            if MODULE.match(f"`{code}"):
+                module = code
+                words = {word for path in modules if path.endswith(f"/{module}")
+                         for word in re.findall(r"\w+", (ROOT / path[1:]).read_text("utf-8"))}
+            elif module:
+                wrong += [f"{module}: {name}" for name in re.findall(r"[A-Za-z_]\w*", code) if name not in words]
+    assert not wrong, wrong
+
+
+def headings(page: Path) -> set[str]:
+    """As anchors of links."""
+    text = re.sub(r"^```.*?^```", "", page.read_text("utf-8"), flags=re.MULTILINE | re.DOTALL)
+    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
+            for heading in re.findall(r"^#+ (.*)$", text, re.MULTILINE)}
+
+
+def test_links_lead_to_headings() -> None:
+    """Whether the pages exist is a rule of test_tidy.py."""
+    links = [(page, *link.split("#")) for page in PAGES
+             for link in re.findall(r"\]\(((?!http)[^)\s]*#[^)\s]+)\)", page.read_text("utf-8"))]
+    wrong = [f"{page.name}: {path}#{heading}" for page, path, heading in links
+             if heading not in headings(page.parent / path if path else page)]
+    assert links and not wrong, wrong
+
+
+def functions(path: Path) -> set[str]:
+    return {node.name for node in ast.walk(ast.parse(path.read_text("utf-8")))
+            if isinstance(node, ast.FunctionDef | ast.ClassDef)}
+
+
+def test_named_tests_exist() -> None:
+    names = [name for page in PAGES for name in named_tests(page)]
+    wrong = [f"{file}::{name}" for file, name in names
+             if not (ROOT / file).is_file() or (name and name not in functions(ROOT / file))]
+    assert names and not wrong, wrong
+
+
+def test_status_is_one_screen_and_leads_to_the_details() -> None:
+    lines = (ROOT / "docs" / "status.md").read_text("utf-8").splitlines()
+    _, *rows = (line for line in lines if line.startswith("| "))
+    assert len(lines) <= 25 and rows and all(".md" in row for row in rows)
+
+
+def test_types_are_read_as_their_page_says() -> None:
+    table = (ROOT / "docs" / "statements.md").read_text("utf-8").partition("## Types")[2]
+    texts = {"date": "2024-05-01", "timestamp": "2024-05-01", "timestamptz": "2024-05-01", "time": "10:00",
+             "timetz": "10:00+02", "uuid": "0" * 32, "json": "{}", "jsonb": "{}", "integer[]": "{1}",
+             "inet": "127.0.0.1", "cidr": "127.0.0.0/8", "macaddr": "08:00:2b:01:02:03"}
+    said = {name: kind for names, kind in re.findall(r"^\| (`.*?`) \| `(\w+)` \|", table, re.MULTILINE)
+            for name in re.findall(r"`(.*?)`", names)}
+    with phantomdb.open(":memory:") as db:
+        read = {name: type(db.sql(f"SELECT '{texts.get(name, 1)}'::{name}").scalar()).__name__ for name in said}
+    assert len(said) > 20 and read == said
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_the_demo_holds(tmp_path: Path) -> None:
+    """Without a terminal; each line it prints with a tick is a check of its own."""
+    plot = tmp_path / "plot.png"
+    path = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(ROOT)]))
+    done = subprocess.run([sys.executable, str(ROOT / "docs" / "examples" / "flights.py"), "--plot", str(plot)],
+                          capture_output=True, text=True, check=False, env=os.environ | {"PYTHONPATH": path})
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "Everything held" in done.stdout and "FAILED" not in done.stdout and not done.stderr
+    assert done.stdout.count("✓") > 40 and plot.stat().st_size > 10_000

@@ -1,0 +1,27 @@
+"""The lines of docs/server.md do what the page says they do."""
+from __future__ import annotations
+
+import re
+import subprocess
+
+from tests.support.paths import ROOT
+from tests.support.server.served import served
+
+PAGE = ROOT / "docs" / "server.md"
+END = "-- end of a command --"
+
+
+def test_commands_answer_as_shown() -> None:
+    found = re.search(r"```console\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
+    assert found is not None
+    commands = [part.partition("\n") for part in re.split(r"^\$ ", found[1], flags=re.MULTILINE)[1:]]
+    with served("") as client:
+        script = "".join(f"{command}\necho '{END}'\n" for command, _, _ in commands)
+        script = script.replace("http://127.0.0.1:8642", str(client.base_url).rstrip("/"))
+        output = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=True, timeout=60).stdout
+    for (command, _, shown), printed in zip(commands, output.split(END + "\n"), strict=False):
+        assert _timeless(printed).strip() == _timeless(shown).strip(), command
+
+
+def _timeless(text: str) -> str:
+    return re.sub(r'"time_ms":[\d.]+', '"time_ms":0', text).replace("\r", "")

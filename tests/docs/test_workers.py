@@ -1,0 +1,90 @@
+"""docs/workers.md with real processes: nothing is lost or done twice, and few tries are needed."""
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import httpx
+import pytest
+
+import phantomdb
+from tests.support.pages import PYTHON_BLOCK
+from tests.support.paths import ROOT
+
+WEB, QUEUE = PYTHON_BLOCK.findall((ROOT / "docs" / "workers.md").read_text("utf-8"))
+WORKERS = 4
+# Each try adds a byte to a file.
+COUNTED = """
+import os
+from phantomdb.client import database
+
+
+class Counted(database.RemoteTransaction):
+    def __init__(self, *arguments, **named):
+        with open("tries", "ab") as file:
+            file.write(b"x")
+        super().__init__(*arguments, **named)
+
+
+database.RemoteTransaction = Counted
+"""
+
+
+def started(folder: Path, *arguments: str) -> subprocess.Popen[str]:
+    path = os.pathsep.join([str(folder), str(ROOT), *filter(None, [os.environ.get("PYTHONPATH")])])
+    return subprocess.Popen([sys.executable, *arguments], cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                            text=True, env=os.environ | {"PYTHONPATH": path})
+
+
+@pytest.fixture
+def url(tmp_path: Path) -> Iterator[str]:
+    """Of the web application with its workers."""
+    (tmp_path / "bank.py").write_text(COUNTED + WEB, "utf-8")
+    with started(tmp_path, "-m", "uvicorn", "bank:app", "--workers", str(WORKERS), "--port", "0",
+                 "--no-access-log") as server:
+        try:
+            assert server.stdout is not None
+            lines = iter(server.stdout.readline, "")
+            found = next(found for line in lines if (found := re.search(r"http://[\d.:]+", line)))
+            for _ in range(WORKERS):
+                next(line for line in lines if "startup complete" in line)
+            yield found[0]
+        finally:
+            server.terminate()
+            server.communicate()
+
+
+def test_workers_of_a_web_application(url: str, tmp_path: Path) -> None:
+    with httpx.Client(base_url=url, timeout=60) as client:
+        for number in range(4):
+            client.post(f"/accounts/{number}", params={"balance": 1000}).raise_for_status()
+
+        def transfer(number: int) -> int:
+            answer = client.post("/transfers", params={"source": number % 4, "target": (number + 1) % 4, "amount": 1})
+            return answer.status_code
+
+        with ThreadPoolExecutor(16) as threads:
+            assert set(threads.map(transfer, range(400))) == {200}
+        assert client.post("/transfers", params={"source": 1, "target": 0, "amount": 2000}).status_code == 409
+    with phantomdb.connect(tmp_path / "bank") as db:
+        assert db.sql("SELECT sum(balance), count(*) FROM account").fetchall() == [(4000, 4)]
+    assert (tmp_path / "tries").stat().st_size <= 1.05 * 401
+
+
+def test_workers_of_a_queue(tmp_path: Path) -> None:
+    setup = QUEUE.partition('db.sql("INSERT')[0]
+    loop = "count = 0\nwhile db.run(work):\n    count += 1\nprint(count)\n"
+    (tmp_path / "worker.py").write_text(COUNTED + setup + loop, "utf-8")
+    with phantomdb.connect(tmp_path / "jobs") as db:
+        db.sql("CREATE TABLE job (id bigserial PRIMARY KEY, text text NOT NULL, result text)")
+        db.sql("INSERT INTO job (text) SELECT 'job ' || i FROM generate_series(1, 300) AS i")
+        workers = [started(tmp_path, "worker.py") for _ in range(WORKERS)]
+        done = [int(worker.communicate()[0]) for worker in workers]
+        assert sum(done) == 300 and all(done)
+        assert db.sql("SELECT count(*) FROM job WHERE result = upper(text)").scalar() == 300
+    assert (tmp_path / "tries").stat().st_size <= 1.05 * (300 + WORKERS)

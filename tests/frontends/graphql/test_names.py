@@ -1,0 +1,110 @@
+"""Names in GraphQL: each thing has its own, whatever others are called, and keeps it when others come."""
+from __future__ import annotations
+
+import random
+from typing import Any
+
+import pytest
+from graphql import validate_schema
+
+import phantomdb
+from phantomdb.frontends.graphql.schema.names import field_name, spelled, type_name
+from tests.support.graphql import data_of, graphql_database
+
+
+@pytest.mark.parametrize(("name", "expected"), [
+    ("order_items", "orderItems"), ("unit price", "unitPrice"), ("_id", "_id"), ("__x", "_x"), ("2nd", "_2nd"),
+    ("Größe cm", "GroECm"), ("été", "ete"), ("ціна", "tsina"), ("Ціна", "Tsina"), ("вага нетто", "vagaNetto"),
+    ("商品名", "shangPinMing"), ("ціна usd", "usd"), ("%", "_")])
+def test_letters(name: str, expected: str) -> None:
+    assert field_name(name) == expected
+
+
+def test_spelled() -> None:
+    assert (spelled("ціна usd"), spelled("a_b"), type_name("ціна"), type_name("%")) == ("tsinaUsd", "aB", "Tsina", "T")
+
+
+@pytest.mark.parametrize(("older", "newer", "expected"), [
+    ("member", "member_groups", "memberGroups2"), ("member_groups", "member", "member"),
+    ("line_items", "lineItems", "lineItems2"), ("item", "item_by_id", "itemById2"), ("a", "a_delta", "aDelta")])
+def test_the_older_one_keeps_its_names(older: str, newer: str, expected: str) -> None:
+    with graphql_database("") as db:
+        db.sql(f'CREATE TABLE "{older}" (id integer PRIMARY KEY); INSERT INTO "{older}" VALUES (1)')
+        before = meanings(db)
+        db.sql(f'CREATE TABLE "{newer}" (id integer PRIMARY KEY); INSERT INTO "{newer}" VALUES (2)')
+        assert before.items() <= meanings(db).items()
+        assert data_of(db, f"{{ {expected} {{ id }} }}") == {expected: [{"id": 2}]}
+
+
+def test_a_function_goes_before_a_table() -> None:
+    with graphql_database("CREATE TABLE item (id integer PRIMARY KEY, price integer)") as db:
+        db.sql("INSERT INTO item VALUES (1, 5)")
+        graphql = db.frontend("graphql")
+
+        @graphql.query
+        def greeting() -> str:
+            return "hello"
+
+        @graphql.field("Item")
+        def price(price: int) -> str:
+            return f"{price} coins"
+
+        db.sql("CREATE TABLE greeting (id integer PRIMARY KEY)")
+        assert data_of(db, "{ greeting greeting2 { id } item { price } }") == {
+            "greeting": "hello", "greeting2": [], "item": [{"price": "5 coins"}]}
+
+
+# Such as meet when names of fields and types are made of them.
+WORDS = ["a", "a_b", "aB", "a b", "a_groups", "a_group", "a_delta", "a_deltas", "a_by_id", "a_connection", "a_where",
+         "a_set", "a_group_where", "a_edge", "a2", "a_2", "aB2", "node", "node_", "query", "int", "int_list", "string",
+         "date", "change", "_changes", "__a", "and", "or", "not", "_node_id", "_doc", "_id", "x_id", "set", "count",
+         "товар", "товари", "ціна a", "вага a", "商品", "%", "&", "2", "_2", "Ä", "page_info", "a_aggregate",
+         "update a", "key"]
+
+
+def meanings(db: phantomdb.Database) -> dict[str, Any]:
+    """What each name stands for: fields, types and members, by the tables and columns behind them."""
+    schema = db.frontend("graphql").schema
+    assert validate_schema(schema.graphql) == []
+    found: dict[str, Any] = {}
+    for number, entity in schema.entities.items():
+        found[f"type {entity.type_name}"] = number
+        found |= {f"field {name}": (number, ending) for ending, name in entity.fields.items()}
+        found |= {f"{number} {name}": (item.column, item.path) for name, item in entity.attributes.items()}
+        assert entity.name in schema.graphql.query_type.fields
+        assert entity.attributes.keys() <= schema.graphql.type_map[entity.type_name].fields.keys()
+    return found
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_any_names(seed: int) -> None:
+    choose = random.Random(seed)
+    with graphql_database("") as db:
+        before: dict[str, Any] = {}
+        tables: list[str] = []
+        for table in choose.sample(WORDS, 14):
+            columns = choose.sample(WORDS, 4)
+            match choose.randrange(5) if tables else 4:
+                case 0:
+                    fields: dict[str, Any] = {word: {"bsonType": "int"} for word in columns}
+                    fields["a"] = {"bsonType": "object", "properties": dict(fields)}
+                    db.create_collection(table, validator={"$jsonSchema": {"properties": {**fields, "_id": {}}}})
+                case 1:
+                    db.sql(f'CREATE VIEW "{table}" AS SELECT id "{columns[0]}", 5 "{columns[1]}" FROM "{tables[0]}"')
+                case 2:
+                    db.sql(f'ALTER TABLE "{tables[-1]}" ADD COLUMN "{columns[0]} {len(before)}" integer UNIQUE')
+                case _:
+                    refers = f'REFERENCES "{choose.choice(tables)}"' if tables else ""
+                    db.sql(f'CREATE TABLE "{table}" (id integer PRIMARY KEY, "{columns[0]}" integer {refers}, '
+                           f'"{columns[1]}" integer UNIQUE, "{columns[2]}" integer, UNIQUE ("{columns[0]}", id))')
+                    tables.append(table)
+            now = meanings(db)
+            assert before.items() <= now.items()
+            before = now
+        for entity in db.frontend("graphql").schema.entities.values():
+            if entity.relation.name in tables:               # each value comes from its own column
+                names = [column.name for column in entity.table.columns]
+                values = [None if number == 1 else number for number in range(len(names))]
+                db.collection(entity.relation.name).insert_one(dict(zip(names, values, strict=True)))
+                asked = f"{{ {entity.name} {{ {' '.join(entity.attributes)} }} }}"
+                assert list(data_of(db, asked)[entity.name][0].values()) == values

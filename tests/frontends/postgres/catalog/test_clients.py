@@ -1,0 +1,184 @@
+"""What psql, JDBC, asyncpg and psycopg read of the catalog, beside PostgreSQL's answers."""
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+import subprocess
+from pathlib import Path
+from xml.etree import ElementTree
+
+import asyncpg
+import pytest
+import yaml
+
+from tests.support.paths import ROOT
+from tests.support.postgresql.both_servers import SCRIPTS, Both, Server, script
+
+DRIVER = Path("/usr/share/java/postgresql.jar")
+COMMANDS = {
+    "shop": r"""\d \dt \di \dv \dm \ds \d+_customer \d_"order" \d+_stock.item \d_log \d_happy \d_counted \d_ticket
+        \d_order?id?seq \d_customer?id?seq \d_order?twice \d_customer?pkey \d_order?note \d_pair \df \df+_twice
+        \df_stock.* \dft \dfp \sf_twice \sf+_stock.split \sf_nothing \sf_pairs(int) \dT+ \dD \dD+_stock.* \dn_stock \dx
+        \dp \ddp \dd \da \do \dA \dE \des \det \deu \dew \dy \dRp \dRs \dX \dl \dc \drds \dP""",
+    "partitions": r"""\d \dP \dPn \di \d+_reading \d_reading?2020 \d+_reading?2022 \d+_sale \d+_sale?north
+        \d+_sale?other \d+_a?small \d_city \d_words?0 \d_reading?city \d_reading?old?pkey \d_name""",
+    "changed": r"\d_thing \d_other.u \dx"}
+
+
+@pytest.fixture(scope="module")
+def shop(both: Both) -> str:
+    return both.database(script("shop"))
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_psql(both: Both, name: str) -> None:
+    database = both.database(script(name))
+    text = "".join(f"\\echo '{command[1:]}'\n{command.replace('_', ' ')}\n" for command in COMMANDS[name].split())
+    assert both.ours.psql(database, text).splitlines() == both.theirs.psql(database, text).splitlines()
+
+
+def java(source: Path, *arguments: str) -> list[str]:
+    if not (DRIVER.exists() and shutil.which("javac")):
+        (pytest.fail if os.environ.get("CI") else pytest.skip)("needs default-jdk-headless, libpostgresql-jdbc-java")
+    return subprocess.run(["java", "-XX:TieredStopAtLevel=1", "-cp", DRIVER, source, *arguments], capture_output=True,
+                          text=True, timeout=300, check=True).stdout.splitlines()
+
+
+def test_the_example_for_jdbc(both: Both, tmp_path: Path) -> None:
+    name, page = both.database("CREATE TABLE item (id serial PRIMARY KEY)"), ROOT / "docs" / "postgres.md"
+    text = page.read_text("utf-8").partition("```java\n")[2].partition("```")[0]
+    (tmp_path / "Keys.java").write_text(text.replace("8643/main", f"{both.ours.port}/{name}"))
+    assert java(tmp_path / "Keys.java") == ["id"]
+
+
+def test_jdbc(both: Both, shop: str) -> None:
+    theirs, ours = (java(SCRIPTS / "Metadata.java", f"jdbc:postgresql://127.0.0.1:{server.port}/{shop}?user=phantomdb")
+                    for server in both)
+    assert len(theirs) > 100 and not any("FAILS" in line for line in theirs)
+    # a column of a view has the base type of a domain here
+    assert [line for line in ours if "sold code" not in line] == [line for line in theirs if "sold code" not in line]
+
+
+def test_asyncpg_looks_types_up(both: Both, shop: str) -> None:
+    async def read(server: Server) -> list[object]:
+        connection = await asyncpg.connect(host="127.0.0.1", port=server.port, user="phantomdb", database=shop)
+        try:
+            return [tuple(await connection.fetchrow(text, *values)) for text, *values in (
+                ("SELECT feels, felt, tags, raw, born FROM customer WHERE id = 1",),
+                ("SELECT $1::mood[], $2::pair, $3::oid[], $4::name, $5::\"char\"", ["ok"], (1, "a"), [7], "n", b"c"),
+                ("SELECT ARRAY[ROW(1, 'x')::pair], 'customer'::regclass, l FROM log l",))]
+        finally:
+            await connection.close()
+
+    assert asyncio.run(read(both.ours)) == asyncio.run(read(both.theirs))
+
+
+def test_types_of_columns(both: Both, shop: str) -> None:
+    def types(server: Server) -> list[object]:
+        with server.connect(shop) as connection:
+            columns = connection.execute("""SELECT email, name, raw, extra, felt, email::text, 'a'::varchar, raw -> 'k',
+                to_json(1), json_build_array(1), raw::jsonb, 1::oid, 1::oid::bigint, ARRAY[1::oid], c.oid, relname,
+                relkind, indkey, indclass, typinput, c.oid::regclass, pg_typeof(1), to_regtype('int'), current_schema,
+                ARRAY[[1]] FROM customer, pg_class c, pg_index, pg_type LIMIT 0""").description or []
+            return [connection.execute("SELECT %s::oid::regtype", [column.type_code]).fetchone() for column in columns]
+
+    assert types(both.ours) == types(both.theirs)
+
+
+def test_names_of_objects(both: Both, shop: str) -> None:
+    both.compare(shop, """
+SELECT 'public.customer'::regclass, 'stock.item'::regclass, to_regclass('item'), 'customer_pkey'::regclass, 0::regclass
+SELECT 'mood[]'::regtype, '_mood'::regtype, 'stock.code'::regtype, 'timestamp(3) with time zone'::regtype, 25::regtype
+SELECT 'twice'::regproc, 'twice(int, int4)'::regprocedure, to_regproc('nix'), 'stock'::regnamespace, 'now'::regproc
+SELECT 'nix'::regclass
+SELECT 'nix'::regtype
+SELECT 'nix'::regproc
+SELECT 'nix'::regnamespace
+SELECT 'phantomdb'::regrole, 'pg_class'::regclass::oid, 'pg_tables'::regclass::text, pg_typeof(1) = 'int4'::regtype
+SELECT format('%s', oid::regclass), 'x' || oid::regclass, oid::regclass IN ('log', 'happy') FROM pg_class
+    WHERE oid IN ('log'::regclass, 'stock.item'::regclass)
+SELECT array_agg(conrelid::regclass::text ORDER BY conname) FROM pg_constraint WHERE confrelid <> 0
+SELECT proargtypes::regtype[]::text[] = '{}', prorettype::regtype, proargmodes::text FROM pg_proc WHERE proname =
+'split'
+SELECT indkey::text, indkey[0], (indkey::int2[])[1], array_lower(indkey, 1), array_upper(indkey, 1), 2 = ANY (indkey)
+    FROM pg_index WHERE indexrelid = 'order_pkey'::regclass
+SELECT n, indkey[n] FROM pg_index, generate_subscripts(indkey, 1) n WHERE indexrelid = 'once'::regclass
+SELECT relname, (SELECT count(*) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
+    (SELECT max(indexname::text) FROM pg_indexes WHERE c.relname = tablename) FROM pg_class c
+    WHERE relnamespace = 'public'::regnamespace
+SELECT typname[0], tableoid::regclass FROM pg_type WHERE typname = '_mood'
+SELECT tableoid::regclass, count(*) FROM customer GROUP BY 1
+SELECT (k).x, (k).n FROM (SELECT information_schema._pg_expandarray(ARRAY[7, 8]) AS k) s
+SELECT setval('ticket'::regclass, 200), nextval('ticket'::regclass), currval('ticket'::regclass::oid)
+SELECT pg_get_triggerdef(oid), pg_get_triggerdef(oid, true) FROM pg_trigger WHERE NOT tgisinternal
+SELECT obj_description('happy'::regclass, 'pg_class'), obj_description('mood'::regtype, 'pg_type'),
+    obj_description('twice'::regproc, 'pg_proc'), col_description('customer'::regclass, 2)
+SELECT pg_describe_object(classid, objid, objsubid) FROM pg_depend
+    WHERE refobjid = 'customer_id_seq'::regclass OR refobjid = 'touch'::regproc
+""")
+
+
+@pytest.mark.parametrize("view, columns", {
+    "columns": """table_name, column_name, ordinal_position, column_default, data_type, udt_name, udt_schema,
+    domain_name,
+        is_nullable, character_maximum_length, numeric_precision, numeric_scale, datetime_precision, identity_start,
+        generation_expression WHERE table_schema IN ('public', 'stock') AND table_name NOT IN ('happy', 'sold')""",
+    "tables": "table_name, table_type, is_insertable_into WHERE table_schema IN ('public', 'stock')",
+    "sequences": "sequence_name, data_type, maximum_value, cycle_option WHERE true",
+    "triggers": "trigger_name, event_manipulation, action_order, action_condition, action_statement WHERE true",
+    "triggered_update_columns": "trigger_name, event_object_column WHERE true",
+    "routines": "routine_name, routine_type, data_type, type_udt_name WHERE routine_schema IN ('public', 'stock')",
+    "parameters": """ordinal_position, parameter_mode, parameter_name, data_type, udt_name, parameter_default
+        WHERE specific_schema IN ('public', 'stock')""",
+    "domains": "domain_name, data_type, domain_default WHERE domain_schema IN ('public', 'stock')",
+    "domain_constraints": "constraint_name, domain_name WHERE domain_schema IN ('public', 'stock')",
+    "check_constraints": """constraint_name, check_clause
+        WHERE constraint_schema IN ('public', 'stock') AND constraint_name NOT LIKE '%null'""",
+    "key_column_usage": """constraint_name, column_name, ordinal_position, position_in_unique_constraint
+        WHERE table_schema IN ('public', 'stock')""",
+    "referential_constraints": "constraint_name, unique_constraint_name, update_rule, delete_rule WHERE true",
+    "constraint_table_usage": "table_name, constraint_name WHERE table_schema IN ('public', 'stock')",
+    "attributes": "udt_name, attribute_name, data_type, character_maximum_length WHERE true",
+    "view_column_usage": "table_name, column_name WHERE view_name = 'happy'"}.items())
+def test_information_schema(both: Both, shop: str, view: str, columns: str) -> None:
+    both.compare(shop, "SELECT " + " ".join(columns.split()).replace("WHERE", f"FROM information_schema.{view} WHERE"))
+
+
+def test_cursors_and_prepared_statements_are_listed(both: Both, shop: str) -> None:
+    both.compare(shop, """
+DECLARE c NO SCROLL CURSOR WITH HOLD FOR SELECT 1
+PREPARE p (int, varchar) AS SELECT $1, $2
+SELECT name, statement, is_holdable, is_binary, is_scrollable FROM pg_cursors WHERE name <> ''
+SELECT name, statement, parameter_types::text, from_sql FROM pg_prepared_statements
+CLOSE c
+SELECT count(*) FROM pg_cursors WHERE name = 'c'
+""")
+
+
+def test_records_from_json(both: Both, shop: str) -> None:
+    both.compare(shop, """
+SELECT jsonb_populate_record(NULL::pair, '{"left_part": 1, "other": 2}')::text, jsonb_populate_record(NULL::pair, NULL)
+SELECT (json_populate_record(ROW(1, 'a')::pair, '{"left_part": null}')).*
+SELECT * FROM jsonb_populate_record(ROW(1, 'a')::pair, '{"right_part": "b"}')
+SELECT * FROM jsonb_populate_recordset(ROW(1, 'a')::pair, '[{"right_part": "b"}, {"left_part": 5}]')
+SELECT jsonb_populate_recordset(NULL::pair, '[{"right_part": "b"}, {}]')::text
+SELECT r.name, r.tags, r.extra, r.id FROM customer c,
+    jsonb_populate_record(c, '{"name": "N", "tags": ["x"], "extra": null}') r
+SELECT (jsonb_populate_record(c, '{"email": "e"}')).email FROM customer c
+SELECT jsonb_populate_record(NULL::pair, '{"left_part": "x"}')
+SELECT jsonb_populate_record(1, '{}')
+CREATE FUNCTION patched(p pair, d jsonb) RETURNS pair LANGUAGE plpgsql
+    AS 'BEGIN p := jsonb_populate_record(p, d); RETURN p; END'
+SELECT patched((1, 'a'), '{"left_part": 2}')::text
+""")
+
+
+def test_explain_as_xml_and_yaml(both: Both, shop: str) -> None:
+    with both.ours.connect(shop) as connection:
+        plan, xml, text = (
+            connection.execute(f"EXPLAIN (FORMAT {form}) SELECT * FROM log WHERE what < 'a&b' ORDER BY at")
+                           .fetchall()[0][0] for form in ("json", "xml", "yaml"))
+    assert yaml.safe_load(text) == plan
+    assert ElementTree.fromstring(xml).findtext("{*}Query/{*}Plan/{*}Plans/{*}Plan/{*}Node-Type") == (
+        plan[0]["Plan"]["Plans"][0]["Node Type"])

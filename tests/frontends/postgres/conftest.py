@@ -1,0 +1,60 @@
+"""A database with a node port, clients for it, and a real PostgreSQL to compare with."""
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+
+import phantomdb
+from tests.support.postgresql.server import PostgresServer, folder_of_programs
+from tests.support.postgresql.wire import Wire, served
+
+
+@pytest.fixture
+def db() -> Iterator[phantomdb.Database]:
+    with phantomdb.open(":memory:") as database:
+        yield database
+
+
+@pytest.fixture
+def port(db: phantomdb.Database) -> Iterator[int]:
+    with served(db) as number:
+        yield number
+
+
+@pytest.fixture
+def connect(port: int) -> Iterator[Callable[..., psycopg.Connection[Any]]]:
+    """Connections of psycopg, by default in autocommit mode."""
+    with ExitStack() as stack:
+        yield lambda **more: stack.enter_context(closing(psycopg.connect(**{
+            "host": "127.0.0.1", "port": port, "dbname": "main", "user": "tester", "autocommit": True, **more})))
+
+
+@pytest.fixture
+def wire(port: int) -> Iterator[Wire]:
+    """A client that has logged in."""
+    with closing(Wire(port)) as client:
+        client.start()
+        yield client
+
+
+@pytest.fixture(scope="session")
+def programs() -> Path:
+    """The folder of psql and pgbench."""
+    folder = folder_of_programs()
+    if folder is None:
+        (pytest.fail if os.environ.get("CI") else pytest.skip)("no PostgreSQL here: apt-get install postgresql")
+    assert folder is not None
+    return folder
+
+
+@pytest.fixture(scope="session")
+def postgresql(programs: Path) -> Iterator[PostgresServer]:
+    server = PostgresServer(programs)
+    yield server
+    server.stop()

@@ -1,0 +1,147 @@
+"""Every node of a cluster takes PostgreSQL's clients, and notifications reach them all."""
+from __future__ import annotations
+
+import itertools
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing, suppress
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+
+import phantomdb
+from phantomdb.protocol.questions import ask, nodes_at
+from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
+from tests.support.waiting import PATIENCE_S
+
+
+@pytest.fixture
+def nodes(tmp_path: Path) -> Iterator[list[Nearby]]:
+    """Three that vote; the first leads."""
+    with ExitStack() as stack:
+        started: list[Nearby] = []
+        for number in (1, 2, 3):
+            started.append(stack.enter_context(closing(Nearby(tmp_path / str(number), started[0].address if started
+                                                              else None))))
+        eventually(lambda: are_equal(started[0], 3))
+        yield started
+
+
+def connect(node: Nearby) -> closing[psycopg.Connection[Any]]:
+    return closing(psycopg.connect(f"postgresql://any@{node.address}/main", autocommit=True))
+
+
+@pytest.mark.parametrize("is_spread", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_each_node_sees_what_the_others_have_committed(nodes: list[Nearby], is_spread: bool) -> None:
+    if is_spread:
+        spread(nodes[0])
+    with ExitStack() as stack:
+        clients = [stack.enter_context(connect(node)) for node in nodes]
+        clients[2].execute("CREATE TABLE t (id integer PRIMARY KEY, n integer) PARTITION BY HASH (id)")
+        with clients[1].cursor().copy("COPY t FROM STDIN") as copy:
+            copy.write_row((1, 0))
+        for client in clients:
+            client.execute("LISTEN a")
+        for number in range(9):
+            with clients[number % 3].transaction():
+                clients[number % 3].execute("UPDATE t SET n = n + 1 WHERE id = %s", [1])
+                clients[number % 3].execute("SELECT pg_notify('a', %s)", [str(number)])
+            for client in clients:
+                assert client.execute("SELECT n FROM t WHERE id = %s", [1]).fetchall() == [(number + 1,)]
+        for client in clients:
+            assert [one.payload for one in client.notifies(timeout=PATIENCE_S, stop_after=9)] == list("012345678")
+
+
+def test_a_new_leader_ends_only_sessions_that_hold_something(nodes: list[Nearby]) -> None:
+    with ExitStack() as stack:
+        holding, idle = ([stack.enter_context(connect(node)) for node in nodes] for _ in range(2))
+        db = stack.enter_context(phantomdb.connect("phantomdb://" + ",".join(node.address for node in nodes)))
+        listener = stack.enter_context(db.listen("a"))
+        idle[0].execute("CREATE TABLE t (id integer PRIMARY KEY); NOTIFY a, 'before'")
+        for client in idle:
+            client.execute("LISTEN b")
+        holding[1].execute("SELECT pg_advisory_lock(1)")
+        for number in (0, 2):
+            holding[number].execute(f"BEGIN; INSERT INTO t VALUES ({number}); NOTIFY a, 'lost'")
+        assert ask(nodes_at(nodes[0].address), "transfer", 2) == 2
+        eventually(lambda: all(node.home.member and node.home.member.node.raft.leader == 2 for node in nodes))
+        for client in holding:
+            with pytest.raises(psycopg.OperationalError):
+                client.execute("COMMIT")
+        idle[2].execute("NOTIFY a, 'after'; NOTIFY b, 'still'")
+        for client in idle:
+            assert client.execute("TABLE t").fetchall() == []
+            assert [one.payload for one in client.notifies(timeout=PATIENCE_S, stop_after=1)] == ["still"]
+        assert [listener.next(PATIENCE_S).payload for _ in range(2)] == ["before", "after"]
+
+
+@pytest.mark.parametrize("level", ["read committed", pytest.param("repeatable read", marks=pytest.mark.long),
+                                   pytest.param("serializable", marks=pytest.mark.long)])
+def test_no_commit_is_lost_or_denied_when_the_leader_changes(nodes: list[Nearby], level: str) -> None:
+    confirmed, unknown, has_ended = list[int](), list[int](), threading.Event()
+    numbers, leading = itertools.count(), nodes[:1]
+
+    def add(client: psycopg.Connection[Any], number: int) -> None:
+        client.execute("BEGIN")
+        client.execute("UPDATE total SET n = n + 1 WHERE id = %s", [1])
+        client.execute("INSERT INTO entry VALUES (%s)", [number])
+        try:
+            client.execute("COMMIT")
+            confirmed.append(number)
+        except psycopg.OperationalError as error:
+            if error.sqlstate in (None, "08007"):
+                unknown.append(number)
+            raise
+
+    def work() -> None:
+        while not has_ended.is_set():
+            with suppress(psycopg.OperationalError), connect(leading[-1]) as client:
+                client.execute(f"SET default_transaction_isolation = '{level}'")
+                while not has_ended.is_set():
+                    try:
+                        add(client, next(numbers))
+                    except psycopg.errors.SerializationFailure:
+                        client.rollback()
+
+    with connect(nodes[0]) as client, ThreadPoolExecutor(3) as threads:
+        client.execute("""CREATE TABLE total (id integer PRIMARY KEY, n integer); INSERT INTO total VALUES (1, 0);
+                          CREATE TABLE entry (id integer PRIMARY KEY)""")
+        workers = [threads.submit(work) for _ in range(3)]
+        try:
+            eventually(lambda: len(confirmed) > 30)
+            assert ask(nodes_at(nodes[0].address), "transfer", 2) == 2
+            leading.append(nodes[1])
+            before = len(confirmed)
+            eventually(lambda: len(confirmed) > before + 30)
+        finally:
+            has_ended.set()
+        for worker in workers:
+            worker.result()
+    with connect(nodes[1]) as client:
+        ((entries, total),) = client.execute("SELECT array_agg(id), (SELECT n FROM total) FROM entry")
+    assert set(entries) - set(unknown) == set(confirmed) and total == len(entries)
+
+
+@pytest.mark.parametrize("is_spread", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_clients_of_all_nodes_take_turns_at_one_row(nodes: list[Nearby], is_spread: bool) -> None:
+    """Half of the statements may find, after their wait, that the row no longer matches."""
+    if is_spread:
+        spread(nodes[0])
+
+    def add(node: Nearby) -> int:
+        count = 0
+        with connect(node) as client:
+            client.execute(f"SET lock_timeout = '{PATIENCE_S}s'")
+            for step in (1, 2) * 3:
+                with client.transaction():
+                    count += client.execute("UPDATE t SET n = n + 1 WHERE id = 1 AND mod(n, %s) = 0", [step]).rowcount
+        return count
+
+    with connect(nodes[0]) as client, ThreadPoolExecutor(6) as threads:
+        client.execute("CREATE TABLE t (id integer PRIMARY KEY, n integer) PARTITION BY HASH (id)")
+        client.execute("INSERT INTO t VALUES (1, 0)")
+        count = sum(threads.map(add, nodes * 2))
+        assert client.execute("SELECT n FROM t").fetchall() == [(count,)]

@@ -1,0 +1,308 @@
+"""Known statements are answered without a thread, and all that holds for other statements holds for them."""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing, suppress
+from typing import Any
+
+import psycopg
+import pytest
+
+import phantomdb
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.server.admission.admission import Admission
+from phantomdb.server.node import brief_waits
+from tests.support.postgresql.wire import (
+    FLUSH,
+    SYNC,
+    Wire,
+    bind,
+    describe,
+    execute,
+    letters,
+    message,
+    parse,
+    query,
+    served,
+)
+from tests.support.waiting import PATIENCE_S, until
+
+Connect = Callable[..., psycopg.Connection[Any]]
+SETUP = "CREATE TABLE t (id integer PRIMARY KEY, n integer CHECK (n < 1000)); INSERT INTO t VALUES (1, 0), (2, 0)"
+READ, ADD = "SELECT n FROM t WHERE id = {}", "UPDATE t SET n = n + {} WHERE id = {}"
+FLIP = "UPDATE t SET n = {} - n WHERE id = {}"
+CANCEL = (80877102).to_bytes(4, "big")
+each_way = pytest.mark.parametrize("way", ["simple", "unnamed", "prepared"])
+
+
+def request(way: str, text: str, *values: int) -> bytes:
+    """As pgbench sends it in that mode."""
+    if way == "simple":
+        return query(text.format(*values))
+    given, name = [b"%d" % value for value in values], text if way == "prepared" else ""
+    parsed = b"" if name else parse(text.format("$1", "$2"))
+    return parsed + bind(*given, name=name) + describe("P") + execute() + SYNC
+
+
+def ask(client: Wire, way: str, text: str, *values: int) -> list[object]:
+    """The values of the rows, or the SQLSTATE."""
+    return [answer.fields["C"] if answer.letter == "E" else int(answer.values[0] or b"")
+            for answer in client.ask(request(way, text, *values)) if answer.letter in "DE"]
+
+
+@pytest.fixture
+def admission() -> Iterator[Admission]:
+    with closing(Admission()) as own:
+        yield own
+
+
+@pytest.fixture
+def port(db: phantomdb.Database, admission: Admission) -> Iterator[int]:
+    db.sql(SETUP)
+    with served(db, admission=admission) as number:
+        yield number
+
+
+@pytest.fixture
+def client(wire: Wire, way: str) -> Wire:
+    """It has run each statement a few times, without an effect."""
+    for text in ("BEGIN", READ, ADD, "COMMIT", "ROLLBACK"):
+        wire.ask(parse(text.format("$1", "$2"), text), SYNC)
+    for _ in range(4):
+        for text, values in (("BEGIN", ()), (READ, (1,)), (ADD, (0, 1)), ("COMMIT", ())):
+            ask(wire, way, text, *values)
+    return wire
+
+
+@each_way
+def test_nothing_takes_a_thread(db: phantomdb.Database, client: Wire, way: str, admission: Admission) -> None:
+    def counts() -> dict[str, int]:
+        for server in admission.ports:
+            server.count()
+        return {route: count for (_, route, _, _), count in admission.counters.read()[0].items()}
+
+    def run_all() -> dict[str, int]:
+        before = counts()
+        assert [ask(client, way, *one) for one in [
+            ("BEGIN",), (ADD, 0, 2), (READ, 2), ("COMMIT",), (ADD, 0, 2), ("BEGIN",), (ADD, 1, 2), ("ROLLBACK",),
+            ("BEGIN",), (READ, 2), ("COMMIT",)]][2::7] == [[0], [0]]
+        return {route: count - before.get(route, 0) for route, count in counts().items() if count != before.get(route)}
+
+    if not db.stats()["shortcuts"]:
+        pytest.skip("fast paths are off")
+    until(lambda: run_all() == {"quick": 11})                # a request may come while the last thread still tidies up
+
+
+@each_way
+def test_begin_may_have_to_read_the_disk(db: phantomdb.Database, client: Wire, way: str) -> None:
+    """The loop may not, and leaves that BEGIN to a thread."""
+    for number in range(1, 6):
+        db.sql(f"CREATE TABLE other_{number} (id integer)")
+        db.compact()
+        assert [ask(client, way, *one) for one in [("BEGIN",), (ADD, 1, 2), (READ, 2), ("COMMIT",)] * 3][-4:] == [
+            [], [], [3 * number], []]
+        db.compact()
+        assert [ask(client, way, one) for one in ("BEGIN", "COMMIT")] == [[], []]
+
+
+@each_way
+def test_errors_and_locks(db: phantomdb.Database, client: Wire, way: str) -> None:
+    assert ask(client, way, ADD, 5000, 1) == ["23514"]
+    assert [ask(client, way, *one) for one in [("BEGIN",), (ADD, 1, 1), (ADD, 5000, 1), (READ, 1), ("COMMIT",)]] == [
+        [], [], ["23514"], ["25P02"], []]
+    with ThreadPoolExecutor() as pool:
+        with db.transaction(isolation="read committed") as other:
+            other.sql("UPDATE t SET n = 10 WHERE id = 1")
+            ask(client, way, "BEGIN")
+            assert ask(client, way, READ, 1) == [0]
+            waiting = pool.submit(ask, client, way, ADD, 1, 1)
+        assert waiting.result(PATIENCE_S) == []
+    assert ask(client, way, READ, 1) == [11]
+
+
+@each_way
+def test_rights_and_policies(db: phantomdb.Database, client: Wire, way: str) -> None:
+    db.sql("""CREATE ROLE member; GRANT SELECT ON t TO member; ALTER TABLE t ENABLE ROW LEVEL SECURITY;
+              CREATE POLICY own ON t USING (id = current_setting('app.id')::int)""")
+    for _ in range(3):
+        assert ask(client, way, READ, 2) == [0]
+    client.ask(query("SET ROLE member; SET app.id = 1"))
+    for _ in range(3):
+        assert [ask(client, way, *one) for one in [(READ, 1), (READ, 2), (ADD, 1, 1)]] == [[0], [], ["42501"]]
+    client.ask(query("SET app.id = 2"))
+    assert [ask(client, way, READ, key) for key in (1, 2)] == [[], [0]]
+    assert client.ask(query("COPY t FROM STDIN"))[0].fields["C"] in ("42501", "0A000")
+    assert [answer.body for answer in client.ask(query("COPY t TO STDOUT")) if answer.letter == "d"] == [b"2\t0\n"]
+    db.sql("REVOKE SELECT ON t FROM member")
+    assert ask(client, way, READ, 2) == ["42501"]
+
+
+def test_a_collection_may_get_new_fields(db: phantomdb.Database, connect: Connect) -> None:
+    client = connect(prepare_threshold=None)
+    db.collection("people").insert_one({"_id": 1, "age": 30})
+    for _ in range(3):
+        assert client.execute("SELECT age FROM people WHERE _id = %s", [1]).fetchall() == [(30,)]
+    db.collection("people").insert_one({"_id": 2, "age": 30.5, "name": "Ada"})
+    assert client.execute("SELECT age FROM people WHERE _id = %s", [2]).fetchall() == [(30.5,)]
+    assert client.execute("SELECT name FROM people WHERE _id = %s", [2]).fetchall() == [("Ada",)]
+
+
+# -------------------------------------------------------------------- waiting for rows
+
+@pytest.fixture
+def begun(port: int) -> Iterator[Callable[[], Wire]]:
+    with ExitStack() as stack:
+        yield lambda: in_transaction(stack.enter_context(closing(Wire(port))))
+
+
+def in_transaction(client: Wire) -> Wire:
+    """Logs in. The server knows its statements, and it has begun a transaction."""
+    client.start()
+    for key in range(3, 8):                                  # of no row
+        for one in [("BEGIN",), (READ, key), (ADD, key, key), (FLIP, key, key), ("COMMIT",)]:
+            ask(client, "simple", *one)
+    ask(client, "simple", "BEGIN")
+    return client
+
+
+@pytest.fixture
+def blocked(db: phantomdb.Database, admission: Admission, monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
+    """Sends a statement, and returns when it waits without a thread. It does so for as long as a test may take."""
+    if not db.stats()["shortcuts"]:
+        pytest.skip("fast paths are off")
+    monkeypatch.setattr(brief_waits, "HOLDER_S", 10 * PATIENCE_S)
+    monkeypatch.setattr(brief_waits, "WHOLE_S", 10 * PATIENCE_S)
+
+    def send(client: Wire, text: str, *values: int) -> None:
+        (server,) = admission.ports
+
+        def count() -> int:
+            return sum(len(queue.waiters) for queue in list(server.brief_waits.queues.values()))
+
+        until(lambda: not any(peer.is_answering for peer in list(server._peers.values()) if not peer._blocked))
+        before = count()
+        client.socket.sendall(request("simple", text, *values))
+        until(lambda: count() == before + 1)
+
+    return send
+
+
+@pytest.mark.parametrize("ending, expected", [("COMMIT", 281), ("ROLLBACK", 280), ("ROLLBACK TO s", 280)])
+def test_waiting_changes_run_in_the_order_of_their_arrival(
+        db: phantomdb.Database, begun: Callable[[], Wire], blocked: Callable[..., None], ending: str, expected: int
+        ) -> None:
+    first, second, third = begun(), begun(), begun()
+    first.ask(query("SAVEPOINT s"))
+    ask(first, "simple", FLIP, 1, 1)
+    blocked(second, FLIP, 20, 1)
+    blocked(third, FLIP, 300, 1)
+    third.socket.sendall(query("COMMIT"))                    # it comes after the statement that waits
+    first.ask(query(ending))
+    assert second.ask()[0].body == b"UPDATE 1\0"
+    second.ask(query("COMMIT"))
+    assert [third.ask()[0].body for _ in range(2)] == [b"UPDATE 1\0", b"COMMIT\0"]
+    assert db.sql(READ.format(1)).scalar() == expected
+
+
+def test_a_change_may_fail_after_its_wait(begun: Callable[[], Wire], blocked: Callable[..., None]) -> None:
+    first, second, third = begun(), begun(), begun()
+    ask(first, "simple", ADD, 600, 1)
+    blocked(second, ADD, 600, 1)
+    blocked(third, ADD, 1, 1)
+    first.ask(query("COMMIT"))
+    assert third.ask()[0].body == b"UPDATE 1\0"
+    third.ask(query("COMMIT"))
+    assert second.ask()[0].fields["C"] == "23514"
+
+
+def test_a_client_that_leaves_while_it_waits_frees_its_rows(
+        db: phantomdb.Database, begun: Callable[[], Wire], blocked: Callable[..., None]) -> None:
+    first, second = begun(), begun()
+    ask(first, "simple", ADD, 1, 1)
+    ask(second, "simple", ADD, 1, 2)
+    blocked(second, ADD, 1, 1)
+    second.close()
+    assert [ask(first, "simple", *one) for one in [(ADD, 5, 2), ("COMMIT",)]] == [[], []]
+    assert db.sql("SELECT n FROM t ORDER BY id").fetchall() == [(1,), (5,)]
+
+
+def test_a_waiting_change_can_be_cancelled(port: int, begun: Callable[[], Wire], blocked: Callable[..., None]) -> None:
+    first, second = begun(), begun()
+    ask(first, "simple", ADD, 1, 1)
+    blocked(second, ADD, 1, 1)
+    with closing(Wire(port)) as other:
+        assert other.ask(message(b"", CANCEL + second.key)) == []
+    assert second.ask()[0].fields["C"] == "57014"
+    assert [ask(second, "simple", *one) for one in [("ROLLBACK",), (ADD, 1, 2), (READ, 2)]] == [[], [], [1]]
+
+
+def test_a_batch_can_be_cancelled_between_its_statements(db: phantomdb.Database, port: int, wire: Wire) -> None:
+    step = request("unnamed", ADD, 1, 1).removesuffix(SYNC)
+    assert letters(wire.ask(step, FLUSH, step[:3], until="CE")) == "12nC"
+    with closing(Wire(port)) as other:
+        assert other.ask(message(b"", CANCEL + wire.key)) == []
+    assert [answer.fields["C"] for answer in wire.ask(step[3:], SYNC) if answer.letter == "E"] == ["57014"]
+    assert ask(wire, "simple", READ, 1) == [0]
+
+
+def test_a_long_wait_is_listed_and_a_deadlock_is_found(db: phantomdb.Database, begun: Callable[[], Wire]) -> None:
+    first, second = begun(), begun()
+    ask(first, "simple", f"SET lock_timeout = '{PATIENCE_S}s'")
+    ask(first, "simple", ADD, 1, 1)
+    ask(second, "simple", ADD, 1, 2)
+    first.socket.sendall(request("simple", ADD, 1, 2))
+    until(lambda: db.sql("SELECT count(*) FROM pg_locks WHERE NOT granted").scalar() == 1)
+    second.socket.sendall(request("simple", ADD, 1, 1))
+    assert {client.ask()[0].fields.get("C") for client in (first, second)} == {None, "40P01"}
+
+
+# -------------------------------------------------------------------- commits
+
+@pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
+def test_no_update_is_lost(db: phantomdb.Database, begun: Callable[[], Wire], level: str) -> None:
+    def add(client: Wire) -> int:
+        client.ask(query(f"COMMIT; SET default_transaction_isolation = '{level}'; SET lock_timeout = '{PATIENCE_S}s'"))
+        failures = 0
+        for _ in range(20):
+            assert ask(client, "simple", ADD, 1, 2) == []
+            outcome = [ask(client, "simple", *one) for one in [("BEGIN",), (ADD, 1, 1), (ADD, 1, 2), ("COMMIT",)]]
+            assert outcome[:3] == [[], [], []] and outcome[3] in ([], ["40001"])
+            failures += bool(outcome[3])
+        return failures
+
+    with ThreadPoolExecutor(4) as pool:
+        failures = sum(pool.map(add, [begun() for _ in range(4)]))
+    assert db.sql("SELECT n FROM t ORDER BY id").fetchall() == [(80 - failures,), (160 - failures,)]
+    assert failures == 0 or level != "read committed"
+
+
+@pytest.mark.parametrize("last", [("COMMIT",), (ADD, 1, 2)])
+def test_a_commit_is_answered_when_the_disk_has_it(last: tuple[Any, ...]) -> None:
+    disk = MemoryFileSystem()
+    faulty = FaultyFileSystem(disk)
+    with (suppress(PhantomError), phantomdb.open("/db", file_system=faulty) as db, served(db) as port,
+          closing(Wire(port)) as client):
+        db.sql(SETUP)
+        in_transaction(client)
+        outcomes = [ask(client, "simple", *one) for one in [(ADD, 1, 1), ("COMMIT",), (ADD, 1, 1)]]
+        image = disk.crash_image("lost")
+        if last == ("COMMIT",):
+            outcomes += [ask(client, "simple", *one) for one in [("BEGIN",), (ADD, 1, 2)]]
+        faulty.fail("sync")
+        answers = client.ask(request("simple", *last))
+    assert not any(outcomes) and letters(answers).rstrip("Z") == "E" and answers[0].fields["R"] == "writes_stopped"
+    with phantomdb.open("/db", file_system=image) as db:
+        assert db.sql(READ.format(1)).scalar() == 2
+
+
+def test_what_a_commit_changes_in_the_session_is_told(begun: Callable[[], Wire]) -> None:
+    client = begun()
+    client.ask(query("SET LOCAL timezone = 'Asia/Tokyo'"))
+    for one in [("COMMIT",), ("BEGIN",), (ADD, 1, 1), ("SET LOCAL application_name = 'brief'",)]:
+        ask(client, "simple", *one)
+    assert letters(client.ask(query("COMMIT"))) == "CSZ"
+    client.ask(query("CREATE TABLE late (id integer REFERENCES t DEFERRABLE INITIALLY DEFERRED)"))
+    assert [ask(client, "simple", *one) for one in [("BEGIN",), ("INSERT INTO late VALUES (9)",), ("COMMIT",)]] == [
+        [], [], ["23503"]]

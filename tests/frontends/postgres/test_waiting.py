@@ -1,0 +1,47 @@
+"""Clients that keep others waiting, and the limits that end it."""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import psycopg
+import pytest
+
+from tests.support.postgresql.wire import SYNC, Wire, bind, execute, letters, parse, query
+
+Connect = Callable[..., psycopg.Connection[Any]]
+
+
+def test_an_idle_transaction_loses_its_locks(wire: Wire, connect: Connect) -> None:
+    wire.ask(query("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)"))
+    wire.ask(query("SET idle_in_transaction_session_timeout = 1"))
+    assert "E" not in letters(wire.ask(query("SELECT pg_sleep(0.1)")))
+    assert "E" not in letters(wire.ask(query("BEGIN; UPDATE t SET n = 1; SELECT pg_sleep(0.1)")))
+    assert [answer.essence() for answer in wire.ask()] == [("E", "FATAL", "25P03")]
+    assert connect().execute("UPDATE t SET n = n + 10 RETURNING n").fetchall() == [(10,)]
+
+
+def test_an_idle_session_ends(wire: Wire) -> None:
+    wire.ask(query("BEGIN; SET idle_session_timeout = 1"))
+    assert "E" not in letters(wire.ask(query("SELECT pg_sleep(0.1); COMMIT")))
+    assert [answer.essence() for answer in wire.ask()] == [("E", "FATAL", "57P05")]
+
+
+@pytest.mark.parametrize("statement", ["UPDATE t SET n = 2 WHERE id = 1", "ALTER TABLE t ADD m int",
+                                       "SELECT 1; DELETE FROM t", "BEGIN; DELETE FROM t"])
+def test_lock_timeout_holds_outside_a_transaction_too(connect: Connect, statement: str) -> None:
+    holder, other = connect(), connect(options="-c lock_timeout=50")
+    holder.execute("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
+    holder.execute("BEGIN; UPDATE t SET n = 1")
+    with pytest.raises(psycopg.errors.LockNotAvailable, match=r"waited 0\.05 s"):
+        other.execute(statement)
+
+
+def test_a_portal_ends_with_its_savepoint(wire: Wire) -> None:
+    wire.ask(query("BEGIN"))
+    wire.ask(parse("SELECT 1"), bind(portal="before"), SYNC)
+    wire.ask(query("SAVEPOINT s"))
+    wire.ask(parse("SELECT 1"), bind(portal="after"), SYNC)
+    wire.ask(query("ROLLBACK TO s"))
+    assert "D" in letters(wire.ask(execute("before"), SYNC))
+    assert wire.ask(execute("after"), SYNC)[0].essence() == ("E", "ERROR", "34000")

@@ -1,0 +1,35 @@
+"""DO blocks. tests/postgresql/scripts/blocks.sql has what PostgreSQL says of them."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from phantomdb.core.errors.statements import FeatureNotSupported, ProgramLimitExceeded
+from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.sql.database import sql_database
+
+
+@pytest.fixture
+def sql() -> Iterator[SqlSession]:
+    with sql_database() as session:
+        yield session
+
+
+def test_notices_reach_the_program(sql: SqlSession) -> None:
+    sql.execute("DO $$ BEGIN FOR i IN REVERSE 2..1 LOOP "
+                "RAISE NOTICE '% is %%%, %', '%' || i, i > 1, null; END LOOP; END $$")
+    assert sql.notices == ["%2 is %t, <NULL>", "%1 is %f, <NULL>"]
+
+
+def test_a_loop_without_end_is_refused(sql: SqlSession) -> None:
+    with pytest.raises(ProgramLimitExceeded, match="1,000,000 turns"):
+        sql.execute("DO $$ BEGIN FOR i IN 1..1000000000 LOOP NULL; END LOOP; END $$")
+
+
+@pytest.mark.parametrize("statement", [
+    "COMMIT", "ROLLBACK", "OPEN i FOR SELECT 1",
+])
+def test_what_is_not_there_is_refused(sql: SqlSession, statement: str) -> None:
+    with pytest.raises(FeatureNotSupported):
+        sql.execute(f"DO $$ DECLARE i int; BEGIN {statement}; END $$")

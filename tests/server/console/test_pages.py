@@ -1,0 +1,358 @@
+"""The console's pages: what the server sends, and that they work in a browser, by keyboard alone.
+
+The tests that need Chromium run in `make test-long`, and in CI; they look for chromium and chromedriver on the PATH.
+"""
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+import phantomdb.server.console as console
+from tests.support.server.console import BAD, SETUP, Browser, ready, stop_live
+from tests.support.server.served import Client, served
+
+
+@pytest.fixture(scope="module")
+def client() -> Iterator[Client]:
+    with served(SETUP) as found:
+        yield found
+
+
+def test_pages_allow_nothing_but_our_own_files(client: Client) -> None:
+    for path in ("/", "/graphiql", "/console/main.js"):
+        answer = client.get(path)
+        policy = answer.headers["content-security-policy"]
+        assert answer.status_code == 200 and "unsafe" not in policy and "default-src 'none'" in policy
+        assert answer.headers["x-content-type-options"] == "nosniff"
+    assert "require-trusted-types-for 'script'" in client.get("/").headers["content-security-policy"]
+
+
+def test_pages_name_only_files_that_are_there(client: Client) -> None:
+    for page in console.STATIC.glob("*.html"):
+        text = page.read_text("utf-8")
+        assert not re.search(r"<script(?![^>]* src=)|<style| on\w+=|style=", text)
+        named = [*re.findall(r'(?:src|href)="(console/[^"]+)"', text)]
+        assert named and all(client.get(f"/{name}").status_code == 200 for name in named)
+    own = [path for path in console.STATIC.glob("*.*") if path.suffix in {".js", ".css", ".html"}]
+    for path in own:
+        text = path.read_text("utf-8")
+        assert "://" not in text, f"{path.name} names another host"
+        for name in re.findall(r'(?:from |import\(|import )"(\./[^"]+)"', text):
+            assert (path.parent / name).exists(), f"{path.name} imports {name}"
+
+
+def test_the_page_names_all_modules_it_begins_with(client: Client) -> None:
+    """So the browser asks for all at once, and not for one after the other."""
+    page = (console.STATIC / "index.html").read_text("utf-8")
+    named = set(re.findall(r'modulepreload" href="console/([^"]+)"', page))
+    waiting, needed = ["main.js"], set[str]()
+    while waiting:
+        name = waiting.pop()
+        for found in re.findall(r'(?:from|^import) ?"\./([^"]+)"', (console.STATIC / name).read_text("utf-8"), re.M):
+            path = str(Path(name).parent / found)
+            if path not in needed:
+                needed.add(path)
+                waiting.append(path)
+    assert named == needed
+
+
+def test_libraries_come_with_their_licences() -> None:
+    licences = (console.STATIC / "vendor" / "LICENCES.txt").read_text("utf-8")
+    for name in ("codemirror", "graphiql", "graphql", "react", "react-dom", "uplot"):
+        assert re.search(rf"^{name} \d+\.\d+\.\d+\n\n.*(MIT|Copyright)", licences, re.MULTILINE), name
+
+
+# ---------------------------------------------------------------- in Chromium
+
+@pytest.fixture(scope="module")
+def browser(client: Client, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
+    found = Browser(str(client.base_url).rstrip("/"), tmp_path_factory.mktemp("chromium"))
+    yield found
+    found.driver.quit()
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_a_query_by_keyboard_alone(browser: Browser) -> None:
+    ready(browser).query("SELECT carrier, count(*) FROM flight WHERE id < 100 GROUP BY 1 ORDER BY 1")
+    browser.wait("answer", lambda: browser.cells() == [["AA", "33"], ["DL", "33"], ["UA", "33"]])
+    for _ in range(6):                                       # out of the editor, over the line below it, to the tabs
+        browser.press(browser.keys.TAB)
+        if browser.run("return document.activeElement.role") == "tab":
+            break
+    browser.press(browser.keys.ARROW_RIGHT)
+    shown = "return document.querySelector('.plot [role=img]')?.getAttribute('aria-label')"
+    assert browser.wait("chart", lambda: browser.run(shown)) == "Bars by carrier, 3 places: count from 33 to 33"
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_an_error_is_marked_where_it_is(browser: Browser) -> None:
+    ready(browser).query("SELECT '🦊', name\nFROM airline WHERE nam = 'x'")
+    browser.wait("error", lambda: 'column "nam" does not exist' in browser.text())
+    marked = "[...document.querySelector('.editor').shadowRoot.querySelectorAll('.cm-lintRange-error')]"
+    assert browser.run(f"return {marked}.map(mark => mark.textContent)") == ["nam"]
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_a_plan_is_a_tree(browser: Browser) -> None:
+    ready(browser).press("SELECT a.name FROM flight JOIN airline a USING (carrier) WHERE id < 9", browser.keys.ESCAPE,
+                         browser.keys.TAB)
+    browser.run("[...document.querySelectorAll('button')].find(button => button.textContent === 'Plan').click()")
+    nodes = browser.wait("plan", lambda: browser.run(
+        "return [...document.querySelectorAll('[role=treeitem]')].map(node => [node.ariaLevel, node.innerText])"))
+    assert nodes[0][0] == "1" and "8 rows" in nodes[0][1]
+    assert any("Scan on airline" in text for _, text in nodes)
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_names_are_completed(browser: Browser) -> None:
+    ready(browser).press("SELECT * FROM fli")
+    listed = "return document.querySelector('.editor').shadowRoot.querySelector('[role=option]')?.textContent"
+    browser.wait("completion", lambda: "flight" in (browser.run(listed) or ""))
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_rows_are_read_page_by_page_and_changed_in_place(browser: Browser, client: Client) -> None:
+    ready(browser, "/#/data/main/public/flight")
+    browser.wait("rows", lambda: len(browser.cells()) == 100)
+    browser.run("[...document.querySelectorAll('button')].find(button => button.textContent === 'Next').click()")
+    browser.wait("second page", lambda: browser.cells()[0][0] == "101")
+
+    ready(browser, "/#/data/main/public/flight?filter=id+%3E+249")
+    browser.wait("filtered rows", lambda: [row[0] for row in browser.cells()] == ["250", "9007199254740993"])
+    keys = browser.keys
+    browser.press(keys.ARROW_DOWN, keys.END, keys.ENTER, "12.50", keys.ENTER)
+    browser.wait("changed row", lambda: browser.cells()[1][4] == "12.50")
+    assert client.rows("SELECT price::text FROM flight WHERE id = 9007199254740993") == [["12.50"]]
+
+    browser.run("[...document.querySelectorAll('button')].find(button => button.textContent === 'New').click()")
+    browser.press("0", keys.TAB, "2020-01-01")
+    browser.run("document.querySelector('dialog .main').click()")
+    browser.wait("new row", lambda: client.rows("SELECT id, price FROM flight WHERE day = '2020-01-01'") == [[0, None]])
+    client.sql("DELETE FROM flight WHERE id = 0")
+    stop_live(browser)
+    time.sleep(0.5)                                                          # the last rows that were on their way
+    client.sql("UPDATE flight SET price = 3 WHERE id = 250")                 # behind the console's back
+    browser.run("document.querySelector('td').focus()")
+    browser.press(keys.END, keys.ENTER, "4", keys.ENTER)
+    browser.wait("refusal", lambda: "Somebody else has changed it, to 3.00" in browser.text())
+    assert client.rows("SELECT price FROM flight WHERE id = 250") == [[3]] and browser.cells()[0][4] == "3.00"
+    browser.press(keys.ENTER)                                                # all the same
+    browser.wait("changed row", lambda: browser.cells()[0][4] == "4.00")
+    client.sql("UPDATE flight SET price = 5, delay = 1 WHERE id = 250")
+    browser.press(keys.HOME, keys.ARROW_LEFT, keys.ENTER)
+    remove = "document.querySelector('dialog .danger').click()"
+    browser.run(f"{remove}; {remove}")
+    browser.wait("refusal", lambda: "Now it has\ndelay: 1.0\nprice: 5.00" in browser.text())
+    browser.press(keys.ESCAPE)
+
+    browser.run("document.querySelector('td a').click()")                    # a reference leads to its row
+    browser.wait("airline", lambda: browser.cells() == [["DL", "Delta"]])
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_changes_are_seen_as_they_happen(browser: Browser, client: Client) -> None:
+    ready(browser, "/#/data/main/public/airline")
+    browser.wait("subscription", lambda: browser.run("return document.querySelector('.live').ariaPressed") == "true")
+    # It says so before the server has answered, so a change may come too early for it: then the next one is seen.
+    browser.wait("change", lambda: client.sql("UPDATE airline SET name = name || '!' WHERE carrier = 'DL'") and any(
+        "Delta!" in row[1] for row in browser.cells()))
+    assert browser.run("return document.activeElement.textContent") == "AA"  # where it was
+    client.sql("UPDATE airline SET name = 'Delta' WHERE carrier = 'DL'")
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_documents(browser: Browser, client: Client) -> None:
+    client.post("/collections/city/insert_many", json={"documents": [
+        {"_id": 1, "name": "Ulm", "size": {"people": 126000}, BAD: BAD}, {"_id": 2, "name": "Köln", "big": 2**60 + 1}]})
+    ready(browser).press(browser.keys.ESCAPE)
+    browser.run("document.querySelector('[value=documents]').click()")
+    browser.run("document.querySelector('.editor').shadowRoot.querySelector('.cm-content').focus()")
+    browser.query("city.find({$or: [{'size.people': {$gt: 1e5}}, {name: /^k/i}]}).sort({_id: -1})")
+    browser.wait("documents", lambda: [row[:2] for row in browser.cells()] == [["2", "Köln"], ["1", "Ulm"]])
+    browser.query("city.find({name: })")
+    browser.wait("error", lambda: "Something is missing here" in browser.text())
+
+    ready(browser, "/#/data/main/public/city")
+    browser.wait("documents", lambda: len(browser.cells()) == 2)
+    keys = browser.keys
+    browser.press(keys.ARROW_RIGHT, keys.ENTER, '"Neu-Ulm"', keys.ENTER)
+    browser.wait("changed document", lambda: browser.cells()[0][1] == "Neu-Ulm")
+    browser.press(keys.ARROW_DOWN, keys.HOME, keys.ARROW_LEFT, keys.ENTER)
+    browser.wait("document", lambda: browser.run("return document.querySelector('dialog .editor')"))
+    browser.run("document.querySelector('dialog .main').click()")            # unchanged: all digits are still there
+    browser.wait("end", lambda: not browser.run("return document.querySelector('dialog')"))
+    found = client.post("/collections/city/find", json={"sort": {"_id": 1}}).json()["documents"]
+    assert found[0]["name"] == "Neu-Ulm" and found[1] == {"_id": 2, "name": "Köln", "big": 2**60 + 1}
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_dates_of_documents_are_written_as_in_mongodbs_shell(browser: Browser) -> None:
+    ready(browser)
+    given = ['ISODate("2020-01-01")', 'new Date("2020-01-01T01:02")', 'ISODate("2020-01-01T00:00:00+02:00")', "Date(5)"]
+    found = browser.run("return import('/console/documents.js').then(({readQuery}) => arguments[0].map(text => "
+                        "readQuery(`c.find({at: ${text}})`).body.filter.at.$date))", given)
+    assert found == ["2020-01-01T00:00:00.000Z", "2020-01-01T01:02:00.000Z", "2019-12-31T22:00:00.000Z",
+                     "1970-01-01T00:00:00.005Z"]
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_other_words_of_mongodbs_shell(browser: Browser) -> None:
+    ready(browser)
+    given = ['db.getCollection("a b").find({n: NumberInt(2)}).limit(1).count()', "db.a.b.find({n: MinKey}).pretty()",
+             'c.count({n: Long(9007199254740993), at: ISODate("2020-01-01 01:02")})']
+    found = browser.run("return import('/console/documents.js').then(({readQuery}) => arguments[0].map(readQuery).map("
+                        "({collection, method, body}) => [collection, method, body]))", given)
+    assert found == [["a b", "count_documents", {"filter": {"n": {"$numberInt": "2"}}}],
+                     ["a.b", "find", {"filter": {"n": {"$minKey": 1}}}],
+                     ["c", "count_documents", {"filter": {"n": {"$numberLong": "9007199254740993"},
+                                                          "at": {"$date": "2020-01-01T01:02:00.000Z"}}}]]
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_a_document_that_somebody_else_has_changed(browser: Browser, client: Client) -> None:
+    """Both versions are there to see, and the next try is for the new one."""
+    def put(**more: object) -> None:
+        client.put("/collections/note/1", json=more)
+
+    put(**{"text": "one", "a.b": 1, "n": 2**60 + 1})
+    ready(browser, "/#/data/main/public/note")
+    stop_live(browser)
+    browser.wait("document", lambda: [row[:2] for row in browser.cells()] == [["1", "one"]])
+    keys = browser.keys
+    put(**{"text": "theirs", "a.b": 1, "n": 2**60 + 1})
+    browser.press(keys.ARROW_RIGHT, keys.ENTER, '"mine"', keys.ENTER)
+    browser.wait("refusal", lambda: "Somebody else has changed it, to theirs" in browser.text())
+    assert browser.cells()[0][1] == "theirs" and client.get("/collections/note/1").json()["text"] == "theirs"
+    browser.press(keys.ENTER)
+    browser.wait("changed document", lambda: browser.cells()[0][1] == "mine")
+    browser.press(keys.ARROW_RIGHT, keys.ENTER, str(2**60 + 3), keys.ENTER)  # a name with a dot, and all digits
+    browser.wait("changed document", lambda: browser.cells()[0][2] == str(2**60 + 3))
+    assert client.get("/collections/note/1").json() == {"_id": 1, "text": "mine", "a.b": 2**60 + 3, "n": 2**60 + 1}
+
+    put(text="theirs")
+    browser.press(keys.HOME, keys.ARROW_LEFT, keys.ENTER)
+    browser.wait("dialog", lambda: browser.run("return document.querySelector('dialog .editor')"))
+    browser.run("document.querySelector('dialog .main').click()")
+    browser.wait("refusal", lambda: 'Now it is\n{\n  "_id": 1,\n  "text": "theirs"\n}' in browser.text())
+    put(text="again")
+    remove = "document.querySelector('dialog .danger').click()"
+    browser.run(f"{remove}; {remove}")
+    browser.wait("refusal", lambda: '"text": "again"' in browser.text())
+    browser.run("document.querySelector('dialog .main').click()")
+    browser.wait("end", lambda: not browser.run("return document.querySelector('dialog')"))
+    assert client.get("/collections/note/1").json()["text"] == "mine"
+    client.delete("/collections/note/1")
+    browser.press(keys.ARROW_RIGHT, keys.ARROW_RIGHT, keys.ENTER, "1", keys.ENTER)
+    browser.wait("refusal", lambda: "Somebody else has removed it" in browser.text())
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_arrays_are_changed_as_json(browser: Browser, client: Client) -> None:
+    client.sql("CREATE TABLE tag (id integer PRIMARY KEY, names text[])")
+    client.sql("INSERT INTO tag VALUES (1, ARRAY['a', NULL])")
+    ready(browser, "/#/data/main/public/tag")
+    browser.wait("rows", lambda: browser.cells() == [["1", '["a",null]']])
+    browser.press(browser.keys.ARROW_RIGHT, browser.keys.ENTER, '["b\\"", null, "c"]', browser.keys.ENTER)
+    browser.wait("changed row", lambda: client.rows("SELECT names FROM tag") == [[['b"', None, "c"]]])
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_graphql_and_its_subscriptions(browser: Browser, client: Client) -> None:
+    ready(browser)
+    browser.run("document.querySelector('[value=graphql]').click()")
+    browser.run("document.querySelector('.editor').shadowRoot.querySelector('.cm-content').focus()")
+    browser.press("subscription { airline { name ")          # the editor closes what is opened
+    browser.with_control(browser.keys.ENTER)
+    browser.wait("first result", lambda: len(browser.cells()) == 3)
+    client.sql("INSERT INTO airline VALUES ('ZZ', 'Zed')")
+    browser.wait("second result", lambda: len(browser.cells()) == 4)
+    client.sql("DELETE FROM airline WHERE carrier = 'ZZ'")
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_what_the_database_holds_is_text(browser: Browser) -> None:
+    ready(browser)
+    browser.run("[...document.querySelectorAll('#catalog a')].find(link => link.textContent.includes('img')).click()")
+    browser.wait("rows", lambda: browser.cells() == [["1", BAD]])
+    browser.press(browser.keys.HOME, browser.keys.ARROW_LEFT, browser.keys.ENTER)
+    browser.wait("record", lambda: browser.run("return document.querySelector('dialog dd')?.textContent") == "1")
+    browser.press(browser.keys.ESCAPE)
+    browser.run("document.querySelector('[data-name=made]').click()")
+    assert browser.text().count(BAD) >= 3
+    ready(browser).query(f'SELECT "{BAD}2", 1 AS x FROM "{BAD}" UNION ALL SELECT \'b\', 2')
+    browser.wait("answer", lambda: len(browser.cells()) == 2)
+    browser.run("document.querySelector('[data-name=chart]').click()")
+    assert browser.run("return [document.images.length, document.title]") == [1, "Query · PhantomDB"]
+
+
+@pytest.mark.long
+@pytest.mark.sample
+@pytest.mark.parametrize(("width", "is_dark"), [(1280, False), (320, True)])
+def test_everybody_can_use_it(client: Client, tmp_path: Path, width: int, is_dark: bool) -> None:
+    """No fault that axe finds, nothing that moves by itself, nothing wider than the page, nothing from elsewhere."""
+    from axe_core_python.selenium import Axe
+    browser = Browser(str(client.base_url).rstrip("/"), tmp_path / "profile", width, 700, is_dark=is_dark)
+    try:
+        def check(what: str) -> None:
+            found = Axe().run(browser.driver)["violations"]
+            assert not found, f"{what}: {[(fault['id'], fault['nodes'][0]['html'][:200]) for fault in found]}"
+            moved, wide = browser.run("""
+                const moves = new PerformanceObserver(() => {})
+                moves.observe({type: "layout-shift", buffered: true})
+                return [moves.takeRecords().reduce((sum, entry) => sum + entry.value, 0),
+                        document.documentElement.scrollWidth - innerWidth]""")
+            assert moved < 0.02 and wide <= 0, (what, moved, wide)
+
+        ready(browser).query("SELECT day, avg(delay) FROM flight GROUP BY 1 ORDER BY 1")
+        browser.wait("answer", lambda: len(browser.cells()) == 27)
+        check("table")
+        browser.run("document.querySelector('[data-name=chart]').click()")
+        browser.wait("chart", lambda: browser.run("return document.querySelector('.plot canvas')"))
+        check("chart")
+        browser.run("[...document.querySelectorAll('button')].find(button => button.textContent === 'Plan').click()")
+        browser.wait("plan", lambda: browser.run("return document.querySelector('[role=treeitem]')"))
+        check("plan")
+        ready(browser, "/#/data/main/public/flight?filter=id+<+20")
+        browser.wait("rows", browser.cells)
+        check("rows")
+        browser.run("document.querySelector('.grid .more').click()")
+        browser.wait("values", lambda: browser.run("return document.querySelectorAll('.menu .note').length > 4"))
+        check("menu")
+        browser.run("document.querySelector('[data-name=made]').click()")
+        check("structure")
+        ready(browser, "/#/new").run("document.querySelector('[data-name=hand]').click()")
+        check("new table")
+        hosts = browser.run("return performance.getEntriesByType('resource').map(entry => new URL(entry.name).origin)")
+        assert set(hosts) == {browser.base}
+        assert not browser.problems()
+    finally:
+        browser.driver.quit()
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_graphiql_works_under_its_policy(browser: Browser) -> None:
+    browser.open("/graphiql")
+    browser.wait("editor", lambda: browser.run("return document.querySelector('.graphiql-editor .CodeMirror')"))
+    browser.run("document.querySelector('.graphiql-editor .CodeMirror').CodeMirror.setValue('{ airline { name } }')")
+    browser.run("document.querySelector('.graphiql-execute-button').click()")
+    answer = "return document.querySelector('.result-window .CodeMirror').CodeMirror.getValue()"
+    browser.wait("answer", lambda: "American" in browser.run(answer))
+    assert not browser.problems()

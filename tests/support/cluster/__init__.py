@@ -1,0 +1,1 @@
+"""Nodes, networks, workloads and checkers for tests of clusters."""

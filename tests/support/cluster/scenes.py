@@ -1,0 +1,145 @@
+"""Five simulated nodes in known roles, for tests that script a failure of the protocol of transactions.
+
+    node 1 leads the root       node 2 leads group A (1, 2, 3)       node 4 leads group B (2, 3, 4)       5 has no group
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing, contextmanager, suppress
+
+import msgspec
+
+from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.raft_state import Settings
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.horizon import SILENT_S
+from phantomdb.cluster.transactions.sweeping import SWEEP_S
+from phantomdb.cluster.transactions.tasks import Future
+from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.storage.transactions import Isolation
+from phantomdb.testing.transactions.history import Key, Transaction
+from phantomdb.testing.transactions.sessions import Session
+from phantomdb.testing.transactions.simulation import Scene, failing_on_errors
+from phantomdb.testing.world import World
+
+A, B = 0, 16
+A1, A2, B1, B2, R1, R2 = (Key(group, number) for group in (A, B, ROOT) for number in (1, 2))
+LEADERS = {ROOT: 1, A: 2, B: 4}
+SWEPT_S = 3 * SWEEP_S + SILENT_S     # after which no outcome of a finished transaction is left
+
+
+class Script(Scene):
+    """A transaction that writes as much in A as in B has A as its anchor."""
+
+    def __init__(self) -> None:
+        super().__init__(World(0), {ROOT: (1, 2, 3, 4, 5), A: (1, 2, 3), B: (2, 3, 4)}, Settings(held_up_s=5.0))
+        self.held: list[tuple[int, int, bytes]] = []
+
+    def wait(self, seconds: float) -> None:
+        self.world.run(self.world.now + seconds)
+
+    def until(self, is_done: Callable[[], object], seconds: float = 60) -> None:
+        assert self.run_until(is_done, seconds, step_s=0.0005), f"liveness: it has not happened in {seconds} s"
+
+    def lead(self, group: int, number: int) -> None:
+        while (leader := self.leader_of(group)) is not self.machines[number]:
+            if leader:
+                with suppress(ChangeRefused):
+                    leader.replicas[group].raft.transfer(number, leader.now())
+            self.wait(0.2)
+
+    def participant(self, group: int) -> Participant | None:
+        leader = self.leader_of(group)
+        leadership = leader and leader.agent.leaderships.by_group.get(group)
+        return leadership.ready.value if leadership and leadership.ready.is_done else None
+
+    def is_prepared(self, group: int) -> bool:
+        return bool((participant := self.participant(group)) and participant.prepared)
+
+    # ---- faults
+
+    def hold(self, method: str, source: int = 5) -> None:
+        """Keep this node's frames with such a request on their way, until let_go()."""
+        def intercept(sender: int, target: int, frame: bytes) -> bool:
+            if is_held := sender == source and any(one[2] == method for one in msgspec.msgpack.decode(frame[2:])):
+                self.held.append((sender, target, frame))
+            return is_held
+
+        self.intercept = intercept
+
+    def let_go(self) -> None:
+        self.intercept = None
+        for frame in self.held:
+            self.network.send(*frame)
+        self.held.clear()
+
+    def cut(self, sources: Iterable[int], targets: Iterable[int]) -> None:
+        self.network.cut.update((source, target) for source in sources for target in targets)
+
+    def drop(self, group: int, links: Iterable[tuple[int, int]]) -> None:
+        """Lose one group's messages of consensus on these links, until mend(). The connections stay."""
+        links, send = set(links), self.network.send
+        self.network.send = lambda source, target, data, **more: (
+            not ((source, target) in links and data[0] == group + 1) and send(source, target, data, **more))
+
+    def mend(self) -> None:
+        vars(self.network).pop("send", None)
+        self.network.heal()
+        self.let_go()
+        for node in self.running:
+            node.paused_until = 0.0
+            self.restart(node)
+
+    # ---- transactions
+
+    def start_change(self, reads: Iterable[Key], writes: Iterable[Key], node: int = 5,
+                     isolation: Isolation = "serializable", pause: Future[None] | None = None) -> Transaction:
+        """`pause` lies between its reads and its commit."""
+        async def steps(session: Session) -> None:
+            await session.begin()
+            await session.read(reads)
+            if isolation == "read committed":
+                assert await session.settle(writes)
+            if pause is not None:
+                await pause
+            await session.commit(() if isolation == "read committed" else writes)
+
+        return self.begin(self.machines[node], steps, isolation)
+
+    def paused(self, reads: Iterable[Key], writes: Iterable[Key], node: int = 5,
+               isolation: Isolation = "serializable") -> tuple[Transaction, Callable[[], None]]:
+        """A transaction that is about to commit, and what lets it."""
+        pause: Future[None] = Future()
+        record = self.start_change(reads, writes, node, isolation, pause)
+        self.wait(0.2)
+        return record, lambda: pause.set(None)
+
+    def end_of(self, record: Transaction, seconds: float = 60) -> str:
+        self.until(lambda: record.ended <= self.world.now, seconds)
+        return record.outcome
+
+    def change(self, reads: Iterable[Key], writes: Iterable[Key], node: int = 5) -> Transaction:
+        record = self.start_change(reads, writes, node)
+        self.end_of(record)
+        return record
+
+    def look(self, *keys: Key, node: int = 3) -> list[int | None]:
+        """The numbers of the transactions that have written these last."""
+        return [seen for _, _, seen in self.change(keys, [], node).reads]
+
+
+@contextmanager
+def script() -> Iterator[Script]:
+    """At the end everything is mended, and the whole history is checked."""
+    with closing(Script()) as scene, failing_on_errors():
+        scene.start()
+        for group, number in LEADERS.items():
+            scene.lead(group, number)
+        scene.until(scene.is_at_rest)
+        assert scene.change([A1, B1], [A1, B1, R1]).outcome == "committed"       # transaction 1
+        scene.until(scene.is_at_rest)
+        try:
+            yield scene
+        finally:                                             # a checker's complaint says more than a test's
+            scene.mend()
+            scene.check()

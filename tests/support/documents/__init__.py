@@ -1,0 +1,1 @@
+"""Documents, random calls and MongoDB's own programs."""

@@ -1,0 +1,46 @@
+"""MongoDB's own programs for the long tests: those on PATH, or conda-forge's, which micromamba installs once."""
+from __future__ import annotations
+
+import shutil
+import socket
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pymongo
+import pytest
+
+from tests.support.paths import ROOT
+
+BUILD = ROOT / "build"
+SERVER = "mongodb=8.0"                   # documents have the semantics of this version
+
+
+def program(name: str, package: str, version: str = "") -> str:
+    """The path of a program whose --version has `version`. Skips the test if it cannot be had."""
+    prefix = BUILD / "conda" / package.partition("=")[0]
+    for path in (shutil.which(name), shutil.which(name, path=prefix / "bin")):
+        if path and version in subprocess.check_output([path, "--version"], text=True):
+            return path
+    if not shutil.which("micromamba"):
+        pytest.skip(f"needs {name} {version} on PATH, or micromamba to install it")
+    subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", package], check=True)
+    return str(prefix / "bin" / name)
+
+
+@contextmanager
+def mongodb(folder: Path) -> Iterator[str]:
+    """The URL of a MongoDB of its own."""
+    mongod = program("mongod", SERVER, "v8.0.")
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    url = f"mongodb://127.0.0.1:{port}"
+    with subprocess.Popen([mongod, "--dbpath", folder, "--port", str(port), "--bind_ip", "127.0.0.1", "--nounixsocket",
+                           "--wiredTigerCacheSizeGB", "0.25"], stdout=subprocess.DEVNULL) as process:
+        try:
+            with pymongo.MongoClient(url, serverSelectionTimeoutMS=120_000) as client:
+                client.admin.command("ping")
+            yield url
+        finally:
+            process.kill()

@@ -1,0 +1,1 @@
+"""A real PostgreSQL, its protocol, and statements to compare answers with."""

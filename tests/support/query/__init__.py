@@ -1,0 +1,1 @@
+"""Plans, queries and calls of functions for tests of the executors."""

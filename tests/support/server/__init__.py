@@ -1,0 +1,1 @@
+"""Servers in the process of a test, and clients of their protocols."""

@@ -1,0 +1,1 @@
+"""Databases and statements for tests of SQL."""

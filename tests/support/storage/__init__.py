@@ -1,0 +1,1 @@
+"""Models, workloads and damaged disks for tests of the store."""

@@ -1,0 +1,1 @@
+"""Catalogs, tables and values for tests."""
