@@ -4,9 +4,9 @@ from __future__ import annotations
 import datetime
 
 import pytest
-from waiting import until
 
 import phantomdb
+from tests.support.waiting import until
 
 
 def test_documents_expire_by_the_clock_of_the_transaction() -> None:

@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from waiting import until
 
 import phantomdb
 from phantomdb.core.support import interruptible
+from tests.support.waiting import until
 
 ENDLESS = ("SELECT count(*) FROM generate_series(1, 100000) a (n), generate_series(1, 100000) b (n), "
            "generate_series(1, 100000) c (n)")
