@@ -185,7 +185,8 @@ class Database(Resource):
     def documents(self) -> Any:
         """The document database, with create_collection(), list_collection_names() and the other methods of PyMongo's
         databases."""
-        return self.frontend("document")._for_threads(self._thread_session)
+        from phantomdb.core.frontends import frontend
+        return frontend("document").for_threads(self._thread_session)
 
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this thread's session. All frontends share that session, and with it any transaction

@@ -37,7 +37,7 @@ STATEMENT = {
     "core._ext.text": "deep_calls sql_text",
     "core._ext.values": "document field_path key_tuple key_values objects record scalars",
     "core.activity": "advisory_locks backends history",
-    "core.catalog": "catalog codec maps newer objects sequences storage",
+    "core.catalog": "catalog codec maps newer objects sequences signatures storage",
     "core.errors": "statements",
     "core.functions": "index registry",
     "core.plans": "builder evaluate facts plan",

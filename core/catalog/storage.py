@@ -114,7 +114,12 @@ def save(keys: TransactionKeySpace, before: Catalog, catalog: Catalog,
         target = catalog.objects.get(number)
         if target is not None and target is before.objects.get(number):
             keys.put(object_key(number), encode(target))
-    keys.put(VERSION_KEY, catalog.version.to_bytes(VERSION_BYTES, "big"))
+    keys.put(VERSION_KEY, version_row(catalog.version))
+
+
+def version_row(version: int) -> bytes:
+    """A version of the catalog as it is stored. Fast statements compare it to know that they are still valid."""
+    return version.to_bytes(VERSION_BYTES, "big")
 
 
 def _mark_upkeep(keys: TransactionKeySpace, number: int, old: CatalogObject | None, item: CatalogObject | None) -> None:

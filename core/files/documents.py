@@ -9,6 +9,7 @@ from typing import IO, TYPE_CHECKING, Any
 from uuid import UUID
 
 from phantomdb.core.files.values import Batch, values_of
+from phantomdb.core.frontends.services import service
 from phantomdb.core.values import JSON_NULL, Interval, Type
 from phantomdb.core.values.casts import to_text
 from phantomdb.core.values.dynamic_types import type_of
@@ -24,7 +25,7 @@ Document = dict[str, Any]
 def export_documents(session: Session, name: str, file: IO[bytes], report: Callable[[int], None] | None = None) -> int:
     from bson import json_util
     count = 0
-    for count, document in enumerate(session.frontend("document").collection(name).find(), 1):
+    for count, document in enumerate(service("collections")(session, name).find(), 1):
         file.write(json_util.dumps(document, json_options=json_util.RELAXED_JSON_OPTIONS).encode() + b"\n")
         if report is not None and not count % BATCH_ROWS:
             report(count)
@@ -35,7 +36,7 @@ def import_documents(session: Session, name: str, documents: Iterator[Document],
                      batch_rows: int | None, report: Callable[[int], None]) -> int:
     """In the session's transaction, or else in one of its own; with `batch_rows` in several. Raises the errors of
     insert_many()."""
-    collection, is_own = session.frontend("document").collection(name), not session.in_transaction
+    collection, is_own = service("collections")(session, name), not session.in_transaction
     count = 0
     if is_own:
         session.begin()

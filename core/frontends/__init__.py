@@ -41,7 +41,6 @@ def frontend(name: str) -> Any:
     raise FeatureNotSupported(f'no frontend "{name}" is installed') from None
 
 
-
 def __getattr__(name: str) -> Any:
     """The interfaces of frontends may be imported from here, too. They are defined a layer above, with sessions."""
     if name not in ("Connection", "Frontend", "GraphqlResponse", "WireFrontend"):

@@ -1,4 +1,4 @@
-"""Calls of the functions that users define. The SQL frontend runs their bodies.
+"""Calls of the functions that users define. A frontend runs their bodies.
 
     call routine(function, may_write, NULL of its type, argument, ...)             a value
     routine rows(function, may_write, NULL of the type of a row, argument, ...)    rows

@@ -2,7 +2,7 @@
 
     _id        if missing, a new object id; one that a key does not preserve exactly (1.5, an object) is also stored
                among the fields
-    validator  MongoDB's: a filter, with or without $jsonSchema. The document frontend checks it, and is loaded only
+    validator  MongoDB's: a filter, with or without $jsonSchema. A frontend checks it, and is loaded only
                when needed. Existing documents are not checked.
 """
 from __future__ import annotations
@@ -10,7 +10,6 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping
 from decimal import Decimal
-from importlib import import_module
 from typing import Any
 
 from phantomdb.core._ext.values.key_tuple import KeyCodec
@@ -38,10 +37,8 @@ def validator_document(text: str) -> dict[str, Any]:
 
 def compile_validator(text: str) -> Callable[[Mapping[str, Any]], None]:
     """The function that checks a document. PhantomError: the validator is invalid."""
-    # imported by name: core is below the frontends and must not depend on them
-    validators = import_module("phantomdb.frontends.document.filters.validators")
-    check: Callable[[Mapping[str, Any]], None] = validators.Validator(validator_document(text)).check
-    return check
+    from phantomdb.core.frontends.services import service
+    return service("validator")(validator_document(text)).check
 
 
 class CollectionRules:

@@ -120,9 +120,9 @@ _objects.register_values(Interval, JSON_NULL, _infinite)
 
 
 def _load_document_classes() -> None:
-    """Imports dynamically, because core is a lower layer and may not import the frontends."""
+    """Imports by name, because that module imports this one."""
     try:
-        import_module("phantomdb.frontends.document.values")
+        import_module("phantomdb.core.values.bson_classes")
     except ModuleNotFoundError as error:
         raise TypeError("object ids and the like are read with the classes of PyMongo: "
                         "pip install phantomdb[document]") from error

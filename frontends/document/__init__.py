@@ -1,5 +1,10 @@
 """The document frontend: what MongoDB's filters, updates, projections, pipelines and validators mean.
 
-Pure functions from documents to documents; collections stand on them. Importing this package imports PyMongo's `bson`,
+Pure functions from documents to documents; collections stand on them. Its modules import PyMongo's `bson`,
 whose classes documents hold. docs/documents.md says what is there.
 """
+
+SERVICES = {
+    "collections": "phantomdb.frontends.document.frontend:collection_in",
+    "validator": "phantomdb.frontends.document.filters.validators:Validator",
+}

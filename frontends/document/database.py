@@ -38,10 +38,6 @@ class DocumentDatabase:
     def __init__(self, session: Callable[[], Session]) -> None:
         self._session = session
 
-    def _for_threads(self, session: Callable[[], Session]) -> DocumentDatabase:
-        """For all threads: each call asks for the session it runs in."""
-        return DocumentDatabase(session)
-
     def __eq__(self, other: object) -> bool:
         return isinstance(other, DocumentDatabase) and self._session == other._session
 

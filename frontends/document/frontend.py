@@ -1,12 +1,14 @@
 """The document frontend: PyMongo's collections over the tables of a database."""
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document.database import DocumentDatabase
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.frontends.document.collection import Collection
 
 
 class DocumentFrontend:
@@ -16,3 +18,13 @@ class DocumentFrontend:
 
     def session(self, session: Session) -> DocumentDatabase:
         return DocumentDatabase(lambda: session)
+
+    def for_threads(self, session: Callable[[], Session]) -> DocumentDatabase:
+        """One database for all threads: each call asks for the session that it runs in."""
+        return DocumentDatabase(session)
+
+
+def collection_in(session: Session, name: str) -> Collection:
+    """The service "collections"."""
+    database: DocumentDatabase = session.frontend("document")
+    return database.collection(name)

@@ -13,7 +13,7 @@ from graphql import GraphQLError
 
 from phantomdb.core.access.rights import Rights, rights_of
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.catalog.storage import VERSION_BYTES
+from phantomdb.core.catalog.storage import version_row
 from phantomdb.core.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, NOT_PERSISTED, RequestError
@@ -43,7 +43,7 @@ class CachedSchema:
 
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
-        self.version_row = schema.catalog.version.to_bytes(VERSION_BYTES, "big")
+        self.version_row = version_row(schema.catalog.version)
         self._texts: Bounded[str, dict[str, Operation]] = Bounded(CACHED_TEXTS)
         self._lifter = DocumentLifter(schema)
         # the requests of lifted queries without variables, by text and name of the operation

@@ -1,1 +1,7 @@
 """The SQL frontend: PostgreSQL's dialect, read by its own parser, compiled to plans of core."""
+
+SERVICES = {
+    "interpreter": "phantomdb.frontends.sql.frontend:interpreter_of",
+    "settings": "phantomdb.frontends.sql.frontend:settings_of",
+    "inliner": "phantomdb.frontends.sql.routines.plans:with_bodies",
+}

@@ -48,6 +48,7 @@ from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Function, Table, Trigger
+    from phantomdb.core.context import Configuration
     from phantomdb.core.plans.builder import Builder
     from phantomdb.core.query.fast.attempts import Attempt
     from phantomdb.core.query.live.queries import LiveQuery
@@ -66,6 +67,18 @@ class SqlFrontend:
 
     def session(self, session: Session) -> SqlSession:
         return SqlSession(session)
+
+
+def interpreter_of(session: Session) -> SqlSession:
+    """The service "interpreter"."""
+    sql: SqlSession = session.frontend("sql")
+    return sql
+
+
+def settings_of(session: Session) -> Configuration:
+    """The service "settings"."""
+    configuration: Configuration = interpreter_of(session).configuration
+    return configuration
 
 
 class SqlSession(KnownTexts, BaseSqlSession):
@@ -228,12 +241,12 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
     def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None,
              attempt: Attempt | None = None) -> Any:
-        """The value or the rows of a user's function, for core/query/sessions/routines.py."""
+        """The value or the rows of a user's function, for the core."""
         return _routines().call(self, function, arguments, columns, attempt)
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None,
              attempt: Attempt | None = None) -> Any:
-        """The row that a trigger's function returns, for the same and for core/query/fast/attempts.py."""
+        """The row that a trigger's function returns, for the core."""
         return _routines().fire(self, table, trigger, operation, new, old, attempt)
 
     def call_procedure(self, procedure: Function, arguments: Sequence[Any]) -> Sequence[Any]:

@@ -22,7 +22,7 @@ from phantomdb.core.values.time_zones import zone_named
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Table, Trigger
+    from phantomdb.core.catalog.objects import Function, Table, Trigger
     from phantomdb.core.context import Configuration
     from phantomdb.core.query.sessions.routines import CallingSession
     from phantomdb.core.query.sessions.state import SessionState
@@ -99,7 +99,7 @@ class Attempt(AttemptFields):
             raise NeedsSession
         self.trigger_depth += 1
         caller: CallingSession = self.caller                 # type: ignore[assignment]
-        returned: Row | None = caller.frontend("sql").fire(table, trigger, operation, new, old, self)
+        returned: Row | None = caller.interpreter().fire(table, trigger, operation, new, old, self)
         self.trigger_depth -= 1
         return returned
 
@@ -115,8 +115,8 @@ class QueryAttempt(Attempt):
     def call(self, function: int, arguments: Sequence[Any], _may_write: bool, columns: Sequence[Type] | None = None
              ) -> Any:
         """See context.Routines."""
-        return cast("CallingSession", self.caller).frontend("sql").call(
-            self.catalog.objects[function], arguments, columns, self)
+        return cast("CallingSession", self.caller).interpreter().call(
+            cast("Function", self.catalog.objects[function]), arguments, columns, self)
 
     def use(self, relations: frozenset[int], fences: tuple[bytes, ...]) -> None:
         raise NeedsSession

@@ -1,4 +1,4 @@
-"""Runs functions, procedures and triggers in the session that calls them. The SQL frontend interprets their bodies.
+"""Runs functions, procedures and triggers in the session that calls them. A frontend interprets their bodies.
 
 Their statements share all that the session has: its transaction, locks, settings and notices. At "read committed" a
 statement sees what is committed when it begins. That holds for those of a routine, too, unless it is *enclosed*: the
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import CatalogObject, Trigger
+    from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
@@ -41,7 +42,7 @@ class CallingSession(Protocol):
     def search_path(self, path: tuple[str, ...]) -> None: ...
     def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T: ...
     def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True) -> T: ...
-    def frontend(self, name: str) -> Any: ...
+    def interpreter(self) -> Interpreter: ...
 
     def take_identity(self, other: Any) -> None: ...
 
@@ -72,7 +73,7 @@ class SessionRoutines:
         session.trigger_depth += 1
         try:
             returned: Row | None = session.nested(
-                rows, lambda: session.frontend("sql").fire(table, trigger, operation, new, old), is_enclosed=True)
+                rows, lambda: session.interpreter().fire(table, trigger, operation, new, old), is_enclosed=True)
         finally:
             session.trigger_depth -= 1
         if rows.catalog is not catalog and not (trigger.is_after or trigger.for_statement):
@@ -89,7 +90,7 @@ class SessionRoutines:
         called, was_read_only = _function(rows.catalog, function), session.is_read_only
         session.is_read_only = was_read_only or not may_write
         try:
-            return session.nested(rows, lambda: session.frontend("sql").call(called, arguments, columns),
+            return session.nested(rows, lambda: session.interpreter().call(called, arguments, columns),
                                   is_enclosed=not may_write)
         except ReadOnlyTransaction:
             if was_read_only or may_write:
@@ -137,8 +138,8 @@ class SettingsOnDemand:
         self._session = session
 
     def _kept(self) -> context.Configuration:
-        configuration: context.Configuration = self._session.frontend("sql").configuration
-        return configuration
+        from phantomdb.core.frontends.services import service
+        return service("settings")(self._session)
 
     def show(self, name: str) -> str | None:
         is_programs = "." in name and not name.startswith("phantomdb.")

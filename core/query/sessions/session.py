@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.work import BuildIndex, Change
+    from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.query.live.hub import ChangeStream
     from phantomdb.core.query.result import Result, RowStream
     from phantomdb.core.tables.rows import ConstraintModes, RowTransaction
@@ -91,6 +92,7 @@ class Session(SessionState):
         self._savepoints = []
         self._later = []                                     # indexes to be built after the commit
         self._frontends: dict[str, Any] = {}
+        self._interpreter: Interpreter | None = None
         self.has_row_work = False                            # the last attempt had a definition that works on rows
         self.is_repeated = False                             # `commits` makes the call again, after a conflict
 
@@ -101,6 +103,13 @@ class Session(SessionState):
             from phantomdb.core.frontends import frontend
             language = self._frontends[name] = frontend(name).session(self)
         return language
+
+    def interpreter(self) -> Interpreter:
+        """What runs the bodies of users' functions in this session."""
+        if self._interpreter is None:
+            from phantomdb.core.frontends.services import service
+            self._interpreter = service("interpreter")(self)
+        return self._interpreter
 
     def another(self) -> Session:
         """A new session with the same role, settings and search path."""

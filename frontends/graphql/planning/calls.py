@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from graphql import GraphQLError
 
 from phantomdb.core.catalog.objects import Table
+from phantomdb.core.catalog.signatures import leading_arguments
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, Type, array, composed, row
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, join_condition
@@ -42,7 +43,6 @@ def rows_call(outer: RowSource, routine: Routine, arguments: Arguments) -> plan.
 
 
 def _arguments(outer: RowSource, routine: Routine, arguments: Arguments, result: Type) -> tuple[plan.Expression, ...]:
-    from phantomdb.frontends.sql.routines.calls import leading
     compiler, builder = outer.compiler, outer.builder
     if compiler.as_of is not None and routine.function.volatility != "immutable":
         raise GraphQLError(f"{routine.name} cannot be selected with asOf: its function would read today's rows")
@@ -55,7 +55,7 @@ def _arguments(outer: RowSource, routine: Routine, arguments: Arguments, result:
             values.append(plan.Literal(parameter.type, None))
         else:
             values.append(builder.cast(value_of(builder, value, input_type(parameter.type)), parameter.type))
-    return (*leading(routine.function, result), *values)
+    return (*leading_arguments(routine.function, result), *values)
 
 
 def _whole_row(source: RowSource) -> plan.Expression:

@@ -39,6 +39,7 @@ from graphql import (
 from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table, View
+from phantomdb.core.frontends.services import service
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.query.planning.known_fields import column_type
@@ -373,15 +374,10 @@ class Compiler:
         collections stay calls, because their plans depend on the documents' fields."""
         if not self.calls_routines:
             return node
-        from phantomdb.frontends.sql.binding.names import Names
-        from phantomdb.frontends.sql.binding.queries import QueryBinder
-        from phantomdb.frontends.sql.routines.inlining import inlined
         catalog, audience = self.schema.catalog, self.schema.audience
-        names, self.builder.is_kept = Names(catalog, audience.database, audience.search_path), True
-        if self.schema.rights.is_limited:
-            names.rights, names.keeps_views = self.schema.rights, True
-        result = inlined(QueryBinder(self.builder, names), node)
-        return node if any(getattr(catalog.get(number), "is_flexible", False) for number in names.used) else result
+        result, used = service("inliner")(node, self.builder, catalog, audience.database, audience.search_path,
+                                          self.schema.rights)
+        return node if any(getattr(catalog.get(number), "is_flexible", False) for number in used) else result
 
     def list_shape(self, element: JsonShape, *, has_nulls: bool = False) -> JsonShape:
         """The shape of a list of rows, which raises an error for more rows than the limits allow."""

@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, FunctionParameter
+from phantomdb.core.catalog.signatures import signature_of
 from phantomdb.core.errors.statements import UndefinedObject
 from phantomdb.core.values import Composite, Type
 from phantomdb.frontends.graphql.schema.model import (
@@ -66,7 +67,6 @@ def routines(catalog: Catalog, functions: list[Function], entities: Mapping[int,
              queries: Names, mutations: Names) -> Iterator[Routine]:
     """`queries`, `mutations`: the names of the root fields so far. A function is left out if it takes or returns rows
     that have no type here."""
-    from phantomdb.frontends.sql.routines.signature import signature_of
     records: dict[int, Entity] = {}
     members: dict[int, Names] = {}
     for function in functions:

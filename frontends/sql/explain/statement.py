@@ -26,13 +26,12 @@ from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.plans import plan
+from phantomdb.core.query.explain.trees import ExplainedNode, Operators, Tree, groups_of, of_rows
 from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.result import Result, result_of
-from phantomdb.core.tables.rows import TableStore
 from phantomdb.core.values import JSON, TEXT
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.explain.plans import ExplainedNode, Operators, Tree, of_rows
 from phantomdb.frontends.sql.parameters import Parameters, parameter_values
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.settings import is_true, options_of
@@ -131,7 +130,7 @@ def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool,
                ) -> tuple[ExplainedNode, bool]:
     """(what is shown, whether the row executor runs it)"""
     catalog, engine = sql.session.catalog, sql.session.engine
-    tree = Tree(catalog, engine.figures, is_verbose, engine.existing("copies"), partial(_groups_of, engine.tables))
+    tree = Tree(catalog, engine.figures, is_verbose, engine.existing("copies"), partial(groups_of, engine.tables))
     if isinstance(statement, plan.Steps):                    # one after the other
         parts = [_statement(sql, part, is_verbose, profiles)[0]
                  for part in (*(step.statement for step in statement.before), statement.last)]
@@ -148,14 +147,6 @@ def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool,
     if isinstance(statement, plan.Insert) and statement.on_conflict is not None:
         shown.details["Conflict Resolution"] = "UPDATE" if statement.on_conflict.assignments else "NOTHING"
     return shown, is_for_rows
-
-
-def _groups_of(tables: TableStore, table: Table) -> str | None:
-    if not tables.store.engine.has_rules:
-        return None
-    from phantomdb.core.query.planning.trips import trips_of
-    trips = trips_of(tables.store.engine.routing, tables.layouts.of(table))
-    return None if trips is None else trips.describe()
 
 
 def _query(sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequence[Profile]

@@ -3,9 +3,10 @@ always runs the function's newest body (core/functions/routines.py)."""
 from __future__ import annotations
 
 from phantomdb.core.catalog.objects import Function
+from phantomdb.core.catalog.signatures import leading_arguments
 from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction, WrongObjectType
 from phantomdb.core.plans import plan
-from phantomdb.core.values import BIGINT, BOOL, Type, row
+from phantomdb.core.values import row
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.scope import NamedColumns
@@ -23,7 +24,7 @@ def bind_function(binder: BaseExpressionBinder, call: Node) -> plan.Expression |
         return None
     function, signature, arguments, _ = invocation
     if not function.is_set:
-        return plan.Call(signature.result, "call routine", (*leading(function, signature.result), *arguments))
+        return plan.Call(signature.result, "call routine", (*leading_arguments(function, signature.result), *arguments))
     columns = joined_call(binder, _rows(binder, invocation, function.name), call.get("location")).columns
     return columns[0] if signature.result.composite is None else binder.builder.row(signature.result, columns)
 
@@ -49,12 +50,6 @@ def bind_procedure(binder: BaseExpressionBinder, call: Node) -> tuple[Invocation
                    for value in invocation.arguments or [plan.TRUE]])
     return invocation, plan.Query(plan.Project(plan.Values((), ((),)), items), ("",) * len(items),
                                   tuple([item.column for item in items]))
-
-
-def leading(function: Function, result: Type) -> tuple[plan.Expression, ...]:
-    """The arguments of a call that come before the function's own."""
-    return (plan.Literal(BIGINT, function.id), plan.Literal(BOOL, function.volatility == "volatile"),
-            plan.Literal(result, None))
 
 
 def _function(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
@@ -84,4 +79,5 @@ def _require_execute(binder: BaseExpressionBinder, function: Function) -> None:
 def _rows(binder: BaseExpressionBinder, invocation: Invocation, name: str) -> plan.TableFunction:
     columns = tuple([binder.builder.column(type_, column) for column, type_ in invocation.signature.columns(name)])
     whole = row(tuple([column.type for column in columns]))
-    return plan.TableFunction("routine rows", (*leading(invocation.function, whole), *invocation.arguments), columns)
+    arguments = (*leading_arguments(invocation.function, whole), *invocation.arguments)
+    return plan.TableFunction("routine rows", arguments, columns)

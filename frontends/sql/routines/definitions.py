@@ -10,6 +10,7 @@ from phantomdb.core.catalog import names as catalog_names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.functions import drop_function
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, FunctionParameter
+from phantomdb.core.catalog.signatures import Signature, current_type, signature_of
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import (
     AmbiguousFunction,
@@ -38,7 +39,6 @@ from phantomdb.frontends.sql.routines.inlining import inside, result_types
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
-from phantomdb.frontends.sql.routines.signature import Signature, current_type, signature_of
 from phantomdb.frontends.sql.settings import stored_setting
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, names_of, split
 

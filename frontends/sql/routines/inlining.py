@@ -17,6 +17,7 @@ from typing import Any, TypeVar
 
 from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.objects import Function
+from phantomdb.core.catalog.signatures import Signature, leading_arguments, signature_of
 from phantomdb.core.errors.statements import InvalidFunctionDefinition, QueryError, UndefinedParameter
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, VOLATILE, WRITES, facts
@@ -27,8 +28,7 @@ from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
-from phantomdb.frontends.sql.routines.calls import leading
-from phantomdb.frontends.sql.routines.signature import Signature, body_of, signature_of
+from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.syntax.parse import Statement, split
 
 T = TypeVar("T")
@@ -113,7 +113,7 @@ def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = (), *, 
             pass
         finally:
             queries.may_have_steps = may_have_steps
-        return replace(part, arguments=(*leading(function, part.arguments[2].type), *arguments))
+        return replace(part, arguments=(*leading_arguments(function, part.arguments[2].type), *arguments))
 
     return transform(tree, change)
 

@@ -7,6 +7,7 @@ from functools import partial
 from typing import NamedTuple
 
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
+from phantomdb.core.catalog.signatures import Signature, signature_of
 from phantomdb.core.errors.statements import (
     AmbiguousFunction,
     DatatypeMismatch,
@@ -21,7 +22,6 @@ from phantomdb.core.values import REGCLASS, Kind, Type
 from phantomdb.core.values.coercion import Context, can_cast, category, is_preferred, same_shape
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.routines.signature import Signature, signature_of
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
 
 

@@ -23,8 +23,8 @@ from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import Written
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.views import with_views_over
+from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.routines.inlining import inlined
-from phantomdb.frontends.sql.routines.signature import body_of
 
 
 def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import Function, Table, Trigger
+from phantomdb.core.catalog.signatures import Signature, signature_of
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,
@@ -29,13 +30,13 @@ from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.routines.calls import bind_procedure
 from phantomdb.frontends.sql.routines.declarations import Declared
 from phantomdb.frontends.sql.routines.embedded import embedded, unplaced
 from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Variable, converted, held_value, sql_value
 from phantomdb.frontends.sql.routines.inlining import result_types
 from phantomdb.frontends.sql.routines.parse import parse_body
-from phantomdb.frontends.sql.routines.signature import Signature, body_of, signature_of
 from phantomdb.frontends.sql.routines.statements import RETURN, Compiler, Jump, Returns, Run, outputs_of
 from phantomdb.frontends.sql.settings import overridden
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, split

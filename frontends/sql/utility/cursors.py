@@ -7,11 +7,10 @@ holds and FETCH may go back to any of them. WITH HOLD keeps them after the trans
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping
 from datetime import UTC, datetime
-from typing import Any, cast
+from typing import cast
 
-from phantomdb.core._ext.values import document
 from phantomdb.core.errors.statements import (
     CursorNotScrollable,
     DuplicateCursor,
@@ -22,15 +21,13 @@ from phantomdb.core.errors.statements import (
     UndefinedCursor,
 )
 from phantomdb.core.query.result import Result, Row, RowStream, result_of
-from phantomdb.core.query.vector.arrow.values import encoder, item_decoder
-from phantomdb.core.query.vector.values import is_document
-from phantomdb.core.query.workspace import TemporaryRows, Workspace
+from phantomdb.core.query.result.stored import StoredRows
+from phantomdb.core.query.workspace import Workspace
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
 
-PORTION_ROWS = 1000
 _BINARY, _NO_SCROLL, _HOLD = 0x1, 0x4, 0x20                  # of `options`, as in PostgreSQL's parsenodes.h
 
 
@@ -42,16 +39,12 @@ class Cursor:
         """`table`: the table whose rows the query gives, with their keys as the last column; "": another query."""
         self.table = table
         self.is_binary = False                               # whether a simple query of the protocol gets binary values
-        self.names, self.types, self.count = stream.names, stream.types, 0
+        self.names, self.types = stream.names, stream.types
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
-        self._file, self._portions = TemporaryRows(workspace), list[tuple[int, int]]()
-        self._read: tuple[int, list[Row]] = -1, []           # the portion that was read last
         self._at = 0                                         # current row; 0, count + 1: outside
-        encode = _each([encoder(type_) if is_document(type_) else None for type_ in self.types])
-        while rows := stream.fetchmany(PORTION_ROWS):
-            self._portions.append(self._file.write(document.encode(encode(row)) for row in rows))
-            self.count += len(rows)
+        self._rows = StoredRows(stream, workspace)
+        self.count = len(self._rows)
 
     @property
     def columns(self) -> tuple[tuple[str, ...], tuple[Type, ...]]:
@@ -60,7 +53,7 @@ class Cursor:
 
     def fetch(self, numbers: range) -> list[Row]:
         """The rows that move() has named."""
-        rows = [self._row(number - 1) for number in numbers]
+        rows = [self._rows[number - 1] for number in numbers]
         return [row[:-1] for row in rows] if self.table else rows
 
     def listed(self) -> dict[str, object]:
@@ -93,23 +86,7 @@ class Cursor:
 
     def row_key(self) -> bytes | None:
         """The key of the current row; None: the cursor is not on a row."""
-        return cast(bytes, self._row(self._at - 1)[-1]) if 0 < self._at <= self.count else None
-
-    def _row(self, index: int) -> Row:
-        portion = index // PORTION_ROWS
-        if portion != self._read[0]:
-            decode = _each([item_decoder(type_, False) if is_document(type_) else None for type_ in self.types])
-            self._read = portion, [tuple(decode(cast(list[Any], document.decode(data))))
-                                   for data in self._file.read(self._portions[portion])]
-        return self._read[1][index % PORTION_ROWS]
-
-
-def _each(converters: Sequence[Callable[[Any], Any] | None]) -> Callable[[Sequence[Any]], list[Any]]:
-    """A function that converts the values of a row. Only values of jsonb need it, whose null is not that of SQL."""
-    if not any(converters):
-        return list
-    return lambda row: [value if convert is None or value is None else convert(value)
-                        for value, convert in zip(row, converters, strict=True)]
+        return cast(bytes, self._rows[self._at - 1][-1]) if 0 < self._at <= self.count else None
 
 
 def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from phantomdb.core.errors import statements as e
+from phantomdb.core.query.result import stored
 from phantomdb.frontends.sql.frontend import SqlSession
-from phantomdb.frontends.sql.utility import cursors
 from tests.support.sql.database import sql_database
 
 
@@ -36,7 +36,7 @@ DIRECTIONS = [
 
 @pytest.mark.parametrize("portion", [1, 2, 1000])
 def test_directions(sql: SqlSession, portion: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(cursors, "PORTION_ROWS", portion)
+    monkeypatch.setattr(stored, "PORTION_ROWS", portion)
     sql.execute("BEGIN; DECLARE a SCROLL CURSOR FOR SELECT id FROM c ORDER BY id")
     for text, expected in DIRECTIONS:
         result = sql.execute(text)

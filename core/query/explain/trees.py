@@ -14,16 +14,17 @@ from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.plans import plan
+from phantomdb.core.query.explain.expressions import printed, subqueries_in
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.figures import FiguresCache
 from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.query.planning.rewrite import outputs, walk
 from phantomdb.core.query.rows import parts as row_plan
-from phantomdb.frontends.sql.explain.expressions import printed, subqueries_in
 
 if TYPE_CHECKING:
     from phantomdb.core.query.copies.keeper import ColumnCopies
     from phantomdb.core.query.vector.sources import Way
+    from phantomdb.core.tables.rows import TableStore
 
 
 @dataclass(slots=True)
@@ -225,3 +226,12 @@ class Tree:
             name = f"Common Table w{table.id}{' (recursive)' if table.recursive else ''}"
             inputs.append(ExplainedNode(name, {}, parts))
         return ExplainedNode("With", {}, [*inputs, self.node(node.input)])
+
+
+def groups_of(tables: TableStore, table: Table) -> str | None:
+    """The groups that a statement on a spread table asks; None: the table is not spread."""
+    if not tables.store.engine.has_rules:
+        return None
+    from phantomdb.core.query.planning.trips import trips_of
+    trips = trips_of(tables.store.engine.routing, tables.layouts.of(table))
+    return None if trips is None else trips.describe()

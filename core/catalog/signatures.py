@@ -1,15 +1,14 @@
-"""A stored function as it is called: its types in today's catalog, its parameters and its body."""
+"""A stored function as it is called: its parameters and its types in today's catalog."""
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import NamedTuple
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function
-from phantomdb.core.errors.statements import QueryError, UndefinedObject
-from phantomdb.core.values import VOID, Type, array, composed, record
+from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.core.plans import plan
+from phantomdb.core.values import BIGINT, BOOL, VOID, Type, array, composed, record
 from phantomdb.core.values.coercion import without_parameters
-from phantomdb.frontends.sql.syntax.parse import split
 
 
 class Parameter(NamedTuple):
@@ -83,25 +82,7 @@ def _by_names(passed: list[Parameter], outputs: list[Parameter]) -> list[Paramet
         item for item in outputs if item.name not in taken]
 
 
-def body_of(function: Function) -> tuple[str, str]:
-    """(language, text)"""
-    if function.language:
-        return function.language, function.text
-    if function.is_trigger:
-        return "plpgsql", function.text
-    return _of_block(function.block) if function.block else ("sql", function.text)
-
-
-@lru_cache(maxsize=256)
-def _of_block(block: str) -> tuple[str, str]:
-    """Release 799e944 stored the statements of LANGUAGE sql in PL/pgSQL, as BEGIN a; RETURN QUERY b; RETURN; END."""
-    inner = block.removeprefix("BEGIN ").removesuffix("; RETURN; END")
-    if len(inner) != len(block) - len("BEGIN ; RETURN; END"):
-        return "plpgsql", block
-    texts = [statement.text.removeprefix("RETURN QUERY ") for statement in split(inner)]
-    text = "; ".join([text.removeprefix("PERFORM * FROM (").removesuffix(") AS _")
-                      if text.startswith("PERFORM * FROM (") else text for text in texts])
-    try:
-        return ("plpgsql", block) if any(statement.is_select_into for statement in split(text)) else ("sql", text)
-    except QueryError:
-        return "plpgsql", block
+def leading_arguments(function: Function, result: Type) -> tuple[plan.Expression, ...]:
+    """The arguments of a call that come before the function's own."""
+    return (plan.Literal(BIGINT, function.id), plan.Literal(BOOL, function.volatility == "volatile"),
+            plan.Literal(result, None))

@@ -1,0 +1,90 @@
+"""What the core and other frontends need of a language, without knowing which frontend provides it.
+
+A frontend registers a service as an entry point of the group phantomdb.services. Those that come with PhantomDB list
+theirs in the same form, as SERVICES of their package, because that is faster to read.
+"""
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, Literal, Protocol, overload
+
+from phantomdb.core.errors.statements import FeatureNotSupported
+
+if TYPE_CHECKING:
+    from phantomdb.core.access.rights import Rights
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Function, Table, Trigger
+    from phantomdb.core.context import Configuration
+    from phantomdb.core.frontends.documents import Collection
+    from phantomdb.core.plans import plan
+    from phantomdb.core.plans.builder import Builder
+    from phantomdb.core.values import Type
+
+GROUP = "phantomdb.services"
+
+
+class Interpreter(Protocol):
+    """Runs the bodies of users' functions in one session. `attempt`: the fast statement that calls, if it is one."""
+
+    def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None,
+             attempt: Any = None) -> Any:
+        """The function's value; with `columns`, the list of its rows."""
+
+    def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any, attempt: Any = None) -> Any:
+        """The row that the trigger's function returns."""
+
+
+class Inliner(Protocol):
+    """Puts the bodies of users' functions in place of their calls, where that keeps the meaning of a plan."""
+
+    def __call__(self, node: plan.Node, builder: Builder, catalog: Catalog, database: str,
+                 search_path: Sequence[str], rights: Rights) -> tuple[plan.Node, set[int]]:
+        """The new plan, and the ids of the objects that the bodies use."""
+
+
+class Validator(Protocol):
+    """The compiled validator of a collection."""
+
+    def check(self, document: Mapping[str, Any]) -> None:
+        """PhantomError: the document violates it."""
+
+
+@overload
+def service(name: Literal["interpreter"]) -> Callable[[Any], Interpreter]: ...
+@overload
+def service(name: Literal["settings"]) -> Callable[[Any], Configuration]: ...
+@overload
+def service(name: Literal["collections"]) -> Callable[[Any, str], Collection]: ...
+@overload
+def service(name: Literal["validator"]) -> Callable[[Mapping[str, Any]], Validator]: ...
+@overload
+def service(name: Literal["inliner"]) -> Inliner: ...
+
+
+def service(name: str) -> Any:
+    """What a frontend has registered under this name. The first three kinds take a session. FeatureNotSupported: no
+    installed frontend provides it."""
+    return _find(name)
+
+
+@cache
+def _find(name: str) -> Any:
+    if name in (bundled := _bundled()):
+        module, _, attribute = bundled[name].partition(":")
+        return getattr(import_module(module), attribute)
+    from importlib import metadata  # it takes as long to load as a frontend
+    for entry in metadata.entry_points(group=GROUP, name=name):
+        return entry.load()
+    raise FeatureNotSupported(f'no installed frontend provides "{name}"')
+
+
+@cache
+def _bundled() -> dict[str, str]:
+    frontends, found = import_module("phantomdb.frontends"), dict[str, str]()
+    for name in sorted(os.listdir(frontends.__path__[0])):
+        if name.isidentifier() and not name.startswith("_"):
+            found |= getattr(import_module(f"{frontends.__name__}.{name}"), "SERVICES", {})
+    return found

@@ -1,0 +1,1 @@
+"""Plans as trees of texts, for EXPLAIN in any language."""
