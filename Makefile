@@ -27,8 +27,8 @@ DURATIONS := --durations=10 --durations-min=0.5
 tests = $(patsubst %,tests/$(1)/test_%.py,$(2))
 # Tests for both ends of the ranges in pyproject.toml: they reach each package that the product needs.
 RANGE_TESTS := $(call tests,cli,commands import_export) $(call tests,core/_ext/rows,arrow) \
-  $(call tests,core/_ext/storage,table) $(call tests,core/_ext/values,document) \
-  $(call tests,core/query/functions,basic) $(call tests,core/query/vector,executor) \
+  $(call tests,core/_ext/storage,table) $(call tests,core/_ext/values,document) $(call tests,core/functions,basic) \
+  $(call tests,core/query/vector,executor) \
   $(call tests,frontends/graphql,collections connections lazy lifting mutations names nodes objects queries relations \
   requests subscriptions) $(call tests,frontends/sql,queries) $(call tests,server,server) \
   $(call tests,server/graphql,transports)
@@ -46,10 +46,11 @@ SPREAD_TESTS := $(SPREAD_SAMPLE) $(call tests,concurrency,read_committed) $(call
   $(call tests,core/storage,history) $(call tests,docs,notes_example) \
   $(call tests,frontends/document,collections updates) $(call tests,frontends/document/pipelines,plans stages) \
   $(call tests,frontends/graphql,enums functions increments queries relations roles subscriptions views) \
-  $(call tests,frontends/sql,changes collections compiled_state context_queries control deep_statements live_links \
-  order_by_index past_joins pgcrypto queries replanning scanning_updates spellings whole_rows) \
+  $(call tests,frontends/sql,changes collections compiled_state context_queries control live_links order_by_index \
+  past_joins pgcrypto queries replanning scanning_updates whole_rows) \
   $(call tests,frontends/sql/definitions,alter_type statements) \
-  $(call tests,frontends/sql/routines,callers names sessions stored) $(call tests,postgresql,answers recorded_answers)
+  $(call tests,frontends/sql/routines,callers names sessions stored) \
+  $(call tests,frontends/sql/syntax,deep_statements spellings) $(call tests,postgresql,answers recorded_answers)
 RANGE_TOOLS := httpx hypothesis pytest pytest-xdist
 # Tests go to all processors, but for those with threads of their own. `lint` has run its own two.
 PARALLEL := -n logical --dist worksteal --ignore=tests/concurrency --ignore=tests/test_tidy.py \

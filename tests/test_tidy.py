@@ -176,7 +176,19 @@ def links(path: Path, text: str) -> Iterator[Problem]:
                 yield number, f"links to {target}, which is not there"
 
 
-RULES: list[Rule] = [layout, header, exception_clauses, banned, portable, layers, no_sockets, unused_imports, links]
+def support_by_name(path: Path, text: str) -> Iterator[Problem]:
+    """What tests share they import from tests.support."""
+    if not (is_python(path) and path.is_relative_to(ROOT / "tests")):
+        return
+    for number, code in statements(text):
+        if re.match(r"\s*sys\.path(?:\.\w+\(|\[)", code):
+            yield number, "an edit of sys.path"
+        if re.match(r"\s*(?:from|import)\s.*\btest_\w+", code):
+            yield number, "an import of a test: move what both need to tests/support"
+
+
+RULES: list[Rule] = [layout, header, exception_clauses, banned, portable, layers, no_sockets, unused_imports, links,
+                     support_by_name]
 
 
 @pytest.mark.parametrize("rule", RULES, ids=lambda rule: rule.__name__)
@@ -209,6 +221,8 @@ def test_house_rule(rule: Rule) -> None:
     (no_sockets, "core/_ext/a.pyx", 'cdef extern from "<sys/socket.h>" nogil:\n'),
     (unused_imports, "a.pyx", "from .status cimport (fail,\n                      raise_status)\nfail()\n"),
     (links, "a.md", "see [this](no-such-page.md)\n"),
+    (support_by_name, "tests/a.py", "sys.path.insert(0, here)\n"),
+    (support_by_name, "tests/a.py", "from tests.core.test_database import run\n"),
 ])
 def test_rule_can_fail(rule: Rule, name: str, text: str) -> None:
     assert list(rule(ROOT / name, text))

@@ -24,6 +24,7 @@ from phantomdb.cli.targets import opened
 from phantomdb.core.files.detection.discovery import discover
 from phantomdb.core.files.values import Batch
 from phantomdb.core.values import Interval
+from tests.support.paths import environment
 from tests.support.server.served import shared_database
 
 Row = Sequence[Any]
@@ -460,9 +461,8 @@ print(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10)
 
 
 def peak_mib(*arguments: str | Path) -> int:
-    path = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(Path(phantomdb.__file__).parents[1])]))
     done = subprocess.run([sys.executable, "-c", MEASURED, *map(str, arguments)], capture_output=True, text=True,
-                          check=True, env=os.environ | {"PYTHONPATH": path})
+                          check=True, env=environment())
     return int(done.stdout.split()[-1])
 
 

@@ -206,7 +206,7 @@ def test_everything_is_spoken_over_tls(tmp_path: Path, monkeypatch: pytest.Monke
     site = tmp_path / "site"
     site.mkdir()
     with installed(site, {"echoing": ECHO}, {"echo": "echoing:EchoFrontend"}):
-        monkeypatch.setenv("PYTHONPATH", os.pathsep.join([str(site), os.environ.get("PYTHONPATH", "")]))
+        monkeypatch.setenv("PYTHONPATH", str(site), prepend=os.pathsep)
         with serving(tmp_path / "db", "--certificate", certificate, "--certificate-key", key, "--listen", "echo=0"
                      ) as (process, url):
             assert url.startswith("https://") and process.stdout is not None

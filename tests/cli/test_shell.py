@@ -2,7 +2,6 @@
 from __future__ import annotations
 
 import io
-import os
 import signal
 import subprocess
 import sys
@@ -34,6 +33,7 @@ from phantomdb.cli.terminal import SqlCompleter, Terminal
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import SyntaxFailure
 from phantomdb.core.values import INT, TEXT
+from tests.support.paths import environment
 
 SETUP = """
 CREATE TABLE item (id int PRIMARY KEY, name varchar(20) NOT NULL DEFAULT 'x', price numeric(8,2) CHECK (price > 0),
@@ -292,11 +292,6 @@ def run(folder: Path, *arguments: str, text: str | None = None) -> subprocess.Co
 
 def command_line(folder: Path, *arguments: str) -> list[str]:
     return [sys.executable, "-m", "phantomdb.cli", "shell", str(folder), *arguments]
-
-
-def environment() -> dict[str, str]:
-    root = str(Path(phantomdb.__file__).parents[1])
-    return os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), root]))}
 
 
 def test_in_a_pipe(tmp_path: Path) -> None:

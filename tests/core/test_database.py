@@ -27,6 +27,7 @@ from phantomdb.core.errors import (
 )
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import limits
+from tests.support.paths import environment
 
 Opener = Callable[..., phantomdb.Database]
 
@@ -451,8 +452,7 @@ def test_one_process_at_a_time(opened: Opener, tmp_path: Path) -> None:
 def python(script: str, *, env: dict[str, str] | None = None) -> str:
     """Output of a child process; its standard error must be empty."""
     done = subprocess.run([sys.executable, "-c", textwrap.dedent(script)], capture_output=True, text=True, timeout=60,
-                          env={**os.environ, "PYTHONPATH": os.pathsep.join(filter(None, sys.path)), **(env or {})},
-                          check=False)
+                          env=environment() | (env or {}), check=False)
     assert done.stderr == ""
     assert done.returncode == 0
     return done.stdout

@@ -2,7 +2,6 @@
 from __future__ import annotations
 
 import ast
-import os
 import re
 import runpy
 import subprocess
@@ -13,7 +12,7 @@ import pytest
 
 import phantomdb
 from tests.support.pages import PYTHON_BLOCK
-from tests.support.paths import ROOT
+from tests.support.paths import ROOT, environment
 
 PAGES = [*sorted(ROOT.glob("*.md")), ROOT / "clients/javascript/README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 MODULE = re.compile(r"`((?:[\w.]+/)*\w+\.(?:pyx|pxd|py))\b")
@@ -162,9 +161,8 @@ def test_types_are_read_as_their_page_says() -> None:
 def test_the_demo_holds(tmp_path: Path) -> None:
     """Without a terminal; each line it prints with a tick is a check of its own."""
     plot = tmp_path / "plot.png"
-    path = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(ROOT)]))
     done = subprocess.run([sys.executable, str(ROOT / "docs" / "examples" / "flights.py"), "--plot", str(plot)],
-                          capture_output=True, text=True, check=False, env=os.environ | {"PYTHONPATH": path})
+                          capture_output=True, text=True, check=False, env=environment())
     assert done.returncode == 0, done.stdout + done.stderr
     assert "Everything held" in done.stdout and "FAILED" not in done.stdout and not done.stderr
     assert done.stdout.count("✓") > 40 and plot.stat().st_size > 10_000

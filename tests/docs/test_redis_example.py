@@ -1,7 +1,6 @@
 """The example of a frontend with a protocol of its own (docs/examples/redis), by the clients of Redis."""
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import signal
@@ -24,7 +23,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.roles import Role
 from phantomdb.server import keys
 from tests.support.frontends import installed
-from tests.support.paths import ROOT
+from tests.support.paths import ROOT, environment
 
 EXAMPLE = ROOT / "docs" / "examples" / "redis"
 
@@ -42,8 +41,7 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 def served(package: Path, folder: str) -> Iterator[int]:
     """The port of a server that speaks it."""
     command = [sys.executable, "-m", "phantomdb.cli", "serve", folder, "--port", "0", "--listen", "redis=0"]
-    path = os.pathsep.join([str(package), str(ROOT)])
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env={**os.environ, "PYTHONPATH": path}) as server:
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment(package)) as server:
         assert server.stdout is not None
         try:
             yield next(int(found[1]) for line in server.stdout
@@ -213,8 +211,7 @@ def test_the_package_installs(tmp_path: Path) -> None:
                str(tmp_path / "site"), str(tmp_path / "source")]
     subprocess.run(install, check=True, capture_output=True)
     program = "from phantomdb.core.frontends import frontend, installed; print(frontend('redis').name in installed())"
-    path = os.pathsep.join([str(tmp_path / "site"), str(ROOT)])
-    done = subprocess.run([sys.executable, "-c", program], env={**os.environ, "PYTHONPATH": path}, capture_output=True,
+    done = subprocess.run([sys.executable, "-c", program], env=environment(tmp_path / "site"), capture_output=True,
                           text=True, check=True, cwd=tmp_path)
     assert done.stdout == "True\n"
 

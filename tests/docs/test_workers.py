@@ -1,7 +1,6 @@
 """docs/workers.md with real processes: nothing is lost or done twice, and few tries are needed."""
 from __future__ import annotations
 
-import os
 import re
 import subprocess
 import sys
@@ -14,7 +13,7 @@ import pytest
 
 import phantomdb
 from tests.support.pages import PYTHON_BLOCK
-from tests.support.paths import ROOT
+from tests.support.paths import ROOT, environment
 
 WEB, QUEUE = PYTHON_BLOCK.findall((ROOT / "docs" / "workers.md").read_text("utf-8"))
 WORKERS = 4
@@ -36,9 +35,8 @@ database.RemoteTransaction = Counted
 
 
 def started(folder: Path, *arguments: str) -> subprocess.Popen[str]:
-    path = os.pathsep.join([str(folder), str(ROOT), *filter(None, [os.environ.get("PYTHONPATH")])])
     return subprocess.Popen([sys.executable, *arguments], cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                            text=True, env=os.environ | {"PYTHONPATH": path})
+                            text=True, env=environment(folder))
 
 
 @pytest.fixture

@@ -1,11 +1,11 @@
 """Packages with frontends, as an installation leaves them: modules on the path, beside their entry points."""
 from __future__ import annotations
 
-import importlib
-import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+
+import pytest
 
 from phantomdb.core.frontends import GROUP, frontend
 
@@ -20,10 +20,9 @@ def installed(folder: Path, modules: Mapping[str, str], entries: Mapping[str, st
     (about / "entry_points.txt").write_text("\n".join(lines), "utf-8")
     for name, text in modules.items():
         (folder / f"{name}.py").write_text(text, "utf-8")
-    sys.path.insert(0, str(folder))
-    importlib.invalidate_caches()
     try:
-        yield
+        with pytest.MonkeyPatch.context() as patch:
+            patch.syspath_prepend(folder)
+            yield
     finally:
-        sys.path.remove(str(folder))
         frontend.cache_clear()

@@ -3,7 +3,6 @@ kill -9 of the server. npm installs them into a temporary folder."""
 from __future__ import annotations
 
 import json
-import os
 import queue
 import shutil
 import signal
@@ -18,11 +17,10 @@ from typing import Any
 import httpx
 import pytest
 
-import phantomdb
+from tests.support.paths import environment
 
 CLIENTS = Path(__file__).parent / "clients"
 PACKAGES = ("graphql@16.15.0", "graphql-http@1.23.1", "graphql-ws@6.4.3", "ws@8.23.4")
-SOURCES = Path(phantomdb.__file__).parents[1]
 
 pytestmark = [pytest.mark.long, pytest.mark.sample]
 
@@ -43,8 +41,7 @@ def serving(directory: Path, port: int = 0) -> Iterator[tuple[str, subprocess.Po
     """(URL, process) of `phantomdb serve`."""
     command = [sys.executable, "-m", "phantomdb.cli", "serve", str(directory), "--port", str(port), "--log-level",
                "error"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True,
-                          env=os.environ | {"PYTHONPATH": str(SOURCES)}) as process:
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment()) as process:
         assert process.stdout is not None
         try:
             yield process.stdout.readline().split()[-1], process

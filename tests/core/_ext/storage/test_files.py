@@ -29,7 +29,7 @@ from phantomdb.core._ext.storage.files import (
     maps_files_on,
 )
 from phantomdb.core.filesystems import MemoryFileSystem
-from tests.support.paths import ROOT
+from tests.support.paths import environment
 
 Place = tuple[FileSystem, str]       # a file system and an empty folder in it
 
@@ -248,7 +248,7 @@ def test_lock_of_another_process_is_named_and_dies_with_it(tmp_path: Path) -> No
                "lock = PosixFileSystem().lock(sys.argv[1])\nprint('held', flush=True)\nsys.stdin.read()\n")
     fs = PosixFileSystem()
     with subprocess.Popen([sys.executable, "-c", program, str(tmp_path / "LOCK")], stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE, cwd=ROOT) as process:
+                          stdout=subprocess.PIPE, env=environment()) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == b"held\n"
         with pytest.raises(errors.DatabaseLocked, match=f"another process .pid {process.pid}"):
@@ -264,7 +264,7 @@ def test_forked_child_does_not_keep_the_lock(tmp_path: Path) -> None:
                "if os.fork() == 0:\n    os.write(1, b'child\\n')\n    sys.stdin.read()\n    os._exit(0)\n"
                "sys.stdin.read()\n")
     with subprocess.Popen([sys.executable, "-c", program, str(tmp_path / "LOCK")], stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE, cwd=ROOT) as process:
+                          stdout=subprocess.PIPE, env=environment()) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == b"child\n"
         process.send_signal(signal.SIGKILL)

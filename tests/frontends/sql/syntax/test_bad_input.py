@@ -1,7 +1,7 @@
 """Bad input: statements cut at each token, damaged, nested too deep, too large; parameters that are none.
 
 Always an error with a code of its own or, where the text still is a statement, a result; and the session works
-afterwards. A run of 100,000 damaged statements is in tests/frontends/sql/test_fuzz.py.
+afterwards. A run of 100,000 damaged statements is in tests/frontends/sql/syntax/test_fuzz.py.
 """
 from __future__ import annotations
 
