@@ -68,7 +68,7 @@ Evaluator = Callable[[Row], Any]
 def compile_expression(expression: Expression, columns: Mapping[int, int], context: EvaluationContext, *,
                        has_runs: bool = False) -> RowExpression:
     """A function that computes `expression` for a row. `columns`: the position of each column in the row, by id.
-    `has_runs`: `context.kept` is cleared after each statement, so now() and what follows from it can be kept there.
+    `has_runs`: `context.end_run()` follows each statement, so now() and what follows from it can be kept till then.
 
     Errors: StatementTooComplex beyond MAX_NESTING levels; FeatureNotSupported for a subquery without a hook. The
     function raises what the expression's functions raise, and CardinalityViolation for a scalar subquery of many rows.

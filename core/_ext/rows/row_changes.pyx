@@ -13,25 +13,33 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.tuple cimport PyTuple_GET_SIZE
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
+from libc.stdlib cimport free
+from libc.string cimport memcpy
 
 from functools import partial
 
-from ..storage.block cimport KIND_DELETE
+from ..storage.block cimport KIND_DELETE, KIND_PUT
 from ..storage.cursor cimport VersionRef
 from ..storage.hashing cimport key_hash
 from ..storage.status cimport raise_status
 from ..storage.transaction cimport TransactionCore
 from ..storage.write_set cimport write_set_get, write_set_mark
-from ..values.scalars cimport Buffer, buffer_free, buffer_init
+from ..values.record cimport FIELD_VALUE, Record, record_get, record_open, value_append
+from ..values.scalars cimport VALUE_BYTES, VALUE_TEXT, VALUE_UUID, Buffer, buffer_append, buffer_free, buffer_init
 from .keys_ahead cimport with_keys_ahead
 from .row_expressions cimport RowExpression
-from .row_format cimport RowValues, delete_sorted
+from .row_format cimport RowFormat, RowValues, delete_sorted, position_array
 from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Unfinished, Work
 from .statement_end cimport finish
 from .write_rules cimport IndexRule, Operation
+from .writes cimport add
 
 cdef enum:
     MIN_SORTED_DELETES = 100
+
+
+cdef inline int checked(int status) except -1:
+    return raise_status(status) if status < 0 else status
 
 
 cdef inline tuple values_of(tuple expressions, list row):
@@ -224,12 +232,36 @@ cdef inline bint are_given(tuple row, uint32_t width, object default_mark) noexc
     return True
 
 
+cdef uint32_t *fields_to_overwrite(Operation operation) except? NULL:
+    """The field of the record for each value of an update. NULL: a value is part of the key or of a kind that seldom
+    keeps its size, or records may have bytes of a dropped column, which an update sheds."""
+    cdef RowFormat format = operation.rules.format
+    cdef list positions = [format.record_positions[i] for i in range(format.records.count)]
+    cdef int kind
+    for position in operation.positions:
+        kind = format.kinds[position]
+        if position not in positions or kind == VALUE_TEXT or kind == VALUE_BYTES or kind > VALUE_UUID:
+            return NULL
+    if -1 in positions:
+        return NULL
+    return position_array(map(positions.index, operation.positions), operation.width, len(positions))
+
+
 @cython.final
 cdef class RowUpdate(RowChange):
     """Changes stored rows."""
 
+    cdef bint needs_key              # false: only records change
+    cdef uint32_t *fields            # see fields_to_overwrite()
+
     def __init__(self, Operation operation not None, numbers, tuple returning=None, tuple returned=()):
         self.prepare((operation,), numbers, returning, returned)
+        self.needs_key = (operation.sets_key or operation.has_steps or returning is not None or operation.indexes
+                          or operation.parents or operation.children or operation.after_row)
+        self.fields = fields_to_overwrite(operation)
+
+    def __dealloc__(self):
+        free(self.fields)
 
     cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
                           Work *work) except -1:
@@ -237,12 +269,13 @@ cdef class RowUpdate(RowChange):
         cdef uint64_t mark = work.mark
         cdef Py_ssize_t count = 0
         cdef tuple row
-        cdef Operation operation = self.operation
-        cdef bint needs_key = (operation.sets_key or operation.has_steps or results is not None or operation.indexes
-                               or operation.parents or operation.children or operation.after_row or writer.view_checks)
+        cdef bint needs_key = self.needs_key or writer.view_checks
         for row in source:
             require_stored(row, width)
             work.reads_key = needs_key or not are_given(row, width, writer.rules.default_mark)
+            if not work.reads_key and self.fields != NULL and self.overwrite(writer, row, work):
+                count += 1
+                continue
             if not writer.read_row(row[width], row[width + 1], work):
                 continue
             if work.is_disturbed:
@@ -252,6 +285,33 @@ cdef class RowUpdate(RowChange):
                 if results is not None:
                     self.give(writer, &work.now, row, 0, tail, results)
         return count
+
+    cdef bint overwrite(self, RowWriter writer, tuple row, Work *work) except -1:
+        """Writes the old record with the new values in the places of the old ones, which spares taking it apart. False:
+        nothing was written, as a value has another size than the old one, or the old record is not known."""
+        cdef Operation operation = self.operation
+        cdef bytes old = row[operation.width + 1]
+        cdef Record record
+        cdef const char *place
+        cdef size_t size
+        cdef uint32_t i
+        if old is None or writer.is_disturbed(work) or work.is_disturbed or not writer.are_final(operation, row, False):
+            return False
+        work.record.size = 0
+        checked(buffer_append(&work.record, PyBytes_AS_STRING(old), PyBytes_GET_SIZE(old)))
+        checked(record_open(work.record.data, work.record.size, &record))
+        if record.count != writer.format.records.count:
+            return False
+        for i in range(operation.width):
+            work.now.bytes.size = 0
+            value_append(writer.format.kinds[operation.position_array[i]], row[i], &work.now.bytes)
+            if record_get(&record, self.fields[i], &place, &size) != FIELD_VALUE or size != work.now.bytes.size:
+                return False
+            memcpy(<char *> place, work.now.bytes.data, size)
+        writer.set_key(work, row[operation.width])
+        add(writer.core, KIND_PUT, work.key.data, work.key.size, work.record.data, work.record.size)
+        work.written, work.mark = NULL, write_set_mark(writer.core.writes)
+        return True
 
 
 @cython.final

@@ -42,6 +42,8 @@ class EvaluationContext:
     kept: dict[Any, Any]
     def __init__(self, parameters: Sequence[Any] = (), subquery: Callable[[Any, Any], Any] | None = None,
                  rows: Any = None) -> None: ...
+    def end_run(self) -> None:
+        """Forgets the parameters and all that was kept for them."""
 
 class ParameterValue(RowExpression):
     """The current value of parameter number `index`."""

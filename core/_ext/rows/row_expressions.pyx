@@ -7,7 +7,6 @@ rows/evaluate.py builds the trees and knows SQL's rules; this module does the wo
 NULL is None. AND, OR and the tests use three-valued logic, and evaluate only what they must, from left to right.
 """
 cimport cython
-from cpython.dict cimport PyDict_GetItemWithError
 from cpython.list cimport PyList_GET_ITEM, PyList_GET_SIZE
 from cpython.object cimport PyObject, Py_EQ, Py_GE, Py_GT, Py_LE, Py_LT, Py_NE, PyObject_RichCompare
 from cpython.ref cimport Py_INCREF
@@ -142,8 +141,8 @@ cdef class Constant(RowExpression):
 
 @cython.final
 cdef class EvaluationContext:
-    """The surroundings of compiled expressions. `parameters` may change between runs; `kept`, which caches values that
-    depend on them, must then be cleared. `rows`: the RowTransaction in which the row executor runs.
+    """The surroundings of compiled expressions. `parameters` may change between runs; `kept` caches values that
+    depend on them, until end_run(). `rows`: the RowTransaction in which the row executor runs.
 
     `subquery(node, positions of the outer columns)` is called once for each subquery, while the expression is compiled.
     It returns a function from the outer row to the subquery's rows."""
@@ -153,6 +152,14 @@ cdef class EvaluationContext:
 
     def __init__(self, parameters=(), subquery=None, rows=None):
         self.parameters, self.subquery, self.rows, self.kept = parameters, subquery, rows, {}
+
+    def end_run(self):
+        self.parameters = ()
+        if self.kept:
+            for key in self.kept:
+                if type(key) is ParameterResult:
+                    (<ParameterResult> key).is_known, (<ParameterResult> key).result = False, None
+            self.kept.clear()
 
 
 @cython.final
@@ -171,22 +178,23 @@ cdef class ParameterValue(RowExpression):
 
 @cython.final
 cdef class ParameterResult(RowExpression):
-    """`expression`, which depends on parameters alone: computed when it is first asked for, and kept in
-    `context.kept`."""
+    """`expression`, which depends on parameters alone: computed when it is first asked for, and kept until
+    the run ends."""
 
     cdef EvaluationContext context
     cdef RowExpression expression
+    cdef bint is_known
+    cdef object result
 
     def __init__(self, EvaluationContext context not None, RowExpression expression not None):
         self.context, self.expression = context, expression
 
     cdef object value(self, object row):
-        cdef dict cache = self.context.kept
-        cdef PyObject *cached = PyDict_GetItemWithError(cache, self)
-        if cached != NULL:
-            return <object> cached
-        result = cache[self] = self.expression.value(row)
-        return result
+        if not self.is_known:
+            self.result = self.expression.value(row)
+            self.context.kept[self] = None                   # for end_run()
+            self.is_known = True
+        return self.result
 
 
 cdef struct ParameterRule:

@@ -256,9 +256,7 @@ cdef class RowProgram:
             return rows if consume is None else consume(rows)
         finally:
             self.read_count = execution.read_count
-            self.context.parameters = ()
-            if self.context.kept:
-                self.context.kept.clear()
+            self.context.end_run()
             try:
                 self.root.finish()
                 for subquery in self.subqueries:

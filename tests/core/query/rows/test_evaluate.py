@@ -195,8 +195,8 @@ def test_parameters_may_be_exchanged(counted: Callable[..., list[Any]]) -> None:
     context = EvaluationContext([1, None])
     compiled = compile_expression(call("test_once", Parameter(INT, 0), type_=INT), {}, context)
     assert [compiled(()), compiled(())] == [1, 1]
+    context.end_run()
     context.parameters = [2]
-    context.kept.clear()
     assert compiled(()) == 2
     assert calls == [1, 2]                                   # once for all rows
 
