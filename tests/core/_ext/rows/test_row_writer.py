@@ -312,3 +312,30 @@ def test_only_a_key_that_is_written_refuses_rows_in_order(house: House, isolatio
     assert interfered(range(100, 200), 150) and interfered(range(200, 300), 299)
     assert not interfered(range(400, 500), 399) and not interfered(range(502, 600), 501)
     assert not interfered(range(1000, 2000, 2), 1501) and interfered(range(2000, 3000, 2), 2500)
+
+
+def test_numbers_are_updated_whether_they_keep_their_size_or_not(house: House) -> None:
+    sql, draw = house.database.sql, random.Random(1)
+    numbers = [None, 0, 1, -1, 127, 128, 70_000, -2**40]
+    rows = [(key, draw.choice(numbers), "x" * draw.choice([0, 5, 300, 3000]), draw.choice([None, 0.5, 0.1]), 7)
+            for key in range(200)]
+    sql("CREATE TABLE t (id integer PRIMARY KEY, a bigint, note text, b double precision)")
+    for row in rows:
+        sql("INSERT INTO t VALUES (?, ?, ?, ?)", row[:4])
+    sql("ALTER TABLE t ADD c smallint DEFAULT 7")            # the stored records lack it
+    for step in range(3):
+        sql("UPDATE t SET b = coalesce(b, 0) + 1, c = c + 1, a = coalesce(a, 3) + ?", [step])
+        rows = [(key, (3 if a is None else a) + step, note, (b or 0) + 1, c + 1) for key, a, note, b, c in rows]
+        assert sql("SELECT * FROM t ORDER BY id").fetchall() == rows
+    with pytest.raises(QueryError, match="out of range"):
+        sql("UPDATE t SET c = id * 200")
+    assert sql("SELECT * FROM t ORDER BY id").fetchall() == rows
+
+
+def test_an_update_of_numbers_does_not_undo_what_its_function_wrote(house: House) -> None:
+    sql = house.database.sql
+    sql("CREATE TABLE t (id integer PRIMARY KEY, a integer, b integer); INSERT INTO t VALUES (1, 1, 1), (2, 1, 1)")
+    sql("CREATE FUNCTION f() RETURNS integer LANGUAGE sql AS 'UPDATE t SET b = 2 WHERE id = 2; SELECT 3'")
+    with pytest.raises(QueryError) as raised:
+        sql("UPDATE t SET a = f()")
+    assert raised.value.sqlstate == "27000"
