@@ -72,6 +72,7 @@ nav:
       - frontends.md
   - Reference:
       - api.md
+      - plugin.md
       - statements.md
       - functions.md
       - errors.md

@@ -28,7 +28,8 @@ OPENING = {
     "core.support": "declarations hints machine resource shortcuts standard_files stopping",
 }
 STATEMENT = {
-    "": "frontends",
+    "": "frontends plugin",
+    "plugin": "_names access catalog documents errors fast frontend plans postgres rows sessions text values",
     "core": "activity context frontends functions plans query tables values version",
     "core._ext": "rows text values",
     "core._ext.rows": """

@@ -18,15 +18,9 @@ KEY_VALUE = {
     "set": "put(key, value)", "mget": "multi_get(keys)", "mset": "write(pairs)", "keys": "scan()", "items": "scan()",
     "exists": "get(key) is not None", "setex": _EXPIRY, "expire": _EXPIRY,
     **dict.fromkeys(("incr", "decr", "setnx"), "database.run(function), with get_for_update(key) and put(key, value)")}
-COLLECTION = {
-    "insert": "insert_one() or insert_many()", "update": "update_one() or update_many()", "group": "aggregate()",
-    "remove": "delete_one() or delete_many()", "save": "replace_one({'_id': ...}, document, upsert=True)",
-    "count": "count_documents({})", "ensure_index": "create_index()", "find_and_modify": "find_one_and_update()",
-    "map_reduce": "aggregate()"}
 CONNECTION = {
     "executescript": "execute(), which takes several statements",
     **dict.fromkeys(("row_factory", "text_factory"), "cursor.description has names, and dicts() of database.sql()")}
-CURSOR = {"count": "count_documents() of the collection"}
 RESULT = {
     **dict.fromkeys(("df", "to_df", "to_pandas", "fetchdf"), "pandas()"), "pl": "polars()", "rowcount": "row_count",
     **dict.fromkeys(("rows", "all", "data"), "fetchall(), or dicts() with names"), "first": "fetchone()",

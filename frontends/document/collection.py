@@ -18,14 +18,6 @@ from pymongo.errors import InvalidOperation
 from pymongo.operations import IndexModel
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
 
-from phantomdb.core._ext.rows.document_rows import STALE
-from phantomdb.core.catalog.constraints import create_index, drop_index
-from phantomdb.core.catalog.dependencies import drop_relations
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors import LimitExceeded
-from phantomdb.core.errors.statements import UniqueViolation
-from phantomdb.core.query.planning.counts import FEW_ROWS, row_count
-from phantomdb.core.support.hints import COLLECTION, lead
 from phantomdb.frontends.document.calls import bulk, parts
 from phantomdb.frontends.document.calls.distinct import one_of_each
 from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
@@ -47,6 +39,7 @@ from phantomdb.frontends.document.errors import (
     NamespaceNotFound,
 )
 from phantomdb.frontends.document.filters.compiler import TRUE, compile_filter
+from phantomdb.frontends.document.hints import COLLECTION
 from phantomdb.frontends.document.indexes.definitions import definition, described, existing
 from phantomdb.frontends.document.indexes.names import ID_INDEX, generated_name
 from phantomdb.frontends.document.pipelines import Aggregation, writes
@@ -57,12 +50,16 @@ from phantomdb.frontends.document.storage.tables import ID, document_table
 from phantomdb.frontends.document.updates.compiler import quick_update
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 from phantomdb.frontends.document.watching import ChangeStream
+from phantomdb.plugin.ddl import Change, create_index, drop_index, drop_relations
+from phantomdb.plugin.errors import LimitExceeded, UniqueViolation
+from phantomdb.plugin.fast import STALE
+from phantomdb.plugin.frontend import add_hints
+from phantomdb.plugin.rows import FEW_ROWS, row_count
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
-    from phantomdb.core.transactions import Transaction
+    from phantomdb.plugin.catalog import Table
+    from phantomdb.plugin.rows import RowTransaction
+    from phantomdb.plugin.sessions import Session, Transaction
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -497,4 +494,4 @@ class Collection:
             rows, lambda catalog: drop_relations(catalog, [table.id], cascade=False)))
 
 
-lead(Collection, COLLECTION)
+add_hints(Collection, COLLECTION)

@@ -10,20 +10,21 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 
 from pymongo.errors import InvalidOperation
 
-from phantomdb.core.support.hints import CURSOR, lead
 from phantomdb.frontends.document.collation import collation_of, find_matches
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
+from phantomdb.frontends.document.hints import CURSOR
 from phantomdb.frontends.document.planning import plans
 from phantomdb.frontends.document.projections import compile_projection
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.frontends.document.values import Document
+from phantomdb.plugin.frontend import add_hints
 
 if TYPE_CHECKING:
-    from phantomdb.core.transactions import Transaction
     from phantomdb.frontends.document.calls.runner import CollectionRunner
     from phantomdb.frontends.document.storage.documents import Documents
+    from phantomdb.plugin.sessions import Transaction
 
 SortArgument = str | Sequence[str | tuple[str, Any]] | Mapping[str, Any]
 # Arguments without effect: how servers keep and send results, and agree on an index.
@@ -311,4 +312,4 @@ class CommandCursor(Iterator[Document]):
         self.close()
 
 
-lead(Cursor, CURSOR)
+add_hints(Cursor, CURSOR)

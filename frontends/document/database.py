@@ -9,8 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps, loads
 
-from phantomdb.core.catalog.alteration import set_validator
-from phantomdb.core.catalog.work import Change
 from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import refuse_collation
@@ -20,11 +18,11 @@ from phantomdb.frontends.document.filters.validators import Validator
 from phantomdb.frontends.document.stages.compiler import Pipeline
 from phantomdb.frontends.document.storage.names import create, find, is_listed, schemas
 from phantomdb.frontends.document.watching import ChangeStream
+from phantomdb.plugin.ddl import Change, set_validator
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
-    from phantomdb.core.transactions import Transaction
+    from phantomdb.plugin.rows import RowTransaction
+    from phantomdb.plugin.sessions import Session, Transaction
 
 
 # Options of create_collection() that have their default value.

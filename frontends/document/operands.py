@@ -5,10 +5,10 @@ import math
 import re
 from typing import Any
 
-from phantomdb.core.errors.statements import InvalidRegularExpression
-from phantomdb.core.functions.text.expressions import Expression
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, InvalidRegex
+from phantomdb.plugin.errors import InvalidRegularExpression
+from phantomdb.plugin.plans import RegularExpression
 
 
 def truncated(value: Any) -> int | None:
@@ -32,13 +32,13 @@ def whole(value: Any) -> int | None:
 
 # -------------------------------------------------------------------- regular expressions
 
-def compile_pattern(pattern: str, flags: int) -> Expression:
+def compile_pattern(pattern: str, flags: int) -> RegularExpression:
     """A regular expression of PCRE, whose search has a time limit. InvalidRegex: it cannot be read."""
     translated = re.sub(r"\(\?<(?![=!])", "(?P<", pattern)          # a named group
     translated = re.sub(r"(?<!\\)((?:\\\\)*)\\z", r"\1\\Z", translated)
     leading = re.match(r"\(\*[A-Z_]+\)", translated)                # (*UCP) and the like: always so for str
     try:
-        return Expression(translated[leading.end():] if leading else translated, flags & ~re.LOCALE, pattern)
+        return RegularExpression(translated[leading.end():] if leading else translated, flags & ~re.LOCALE, pattern)
     except InvalidRegularExpression as error:
         raise InvalidRegex(f"Regular expression is invalid: {error}") from None
 

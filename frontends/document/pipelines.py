@@ -11,9 +11,6 @@ from typing import TYPE_CHECKING, Any
 
 from bson import ObjectId
 
-from phantomdb.core._ext.rows.document_groups import Grouping
-from phantomdb.core.catalog.objects import IndexState
-from phantomdb.core.errors.statements import InsufficientPrivilege, StatementTimeout
 from phantomdb.frontends.document.calls.limits import check_of, limited
 from phantomdb.frontends.document.errors import CommandNotSupported, DuplicateKey, ExpressionError
 from phantomdb.frontends.document.expressions.base import CHECK
@@ -38,10 +35,13 @@ from phantomdb.frontends.document.storage.opening import documents_of, documents
 from phantomdb.frontends.document.storage.tables import ID, document_table
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
+from phantomdb.plugin.catalog import IndexState
+from phantomdb.plugin.documents import Grouping
+from phantomdb.plugin.errors import InsufficientPrivilege, StatementTimeout
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.plugin.rows import RowTransaction
+    from phantomdb.plugin.sessions import Session
 
 _WRITERS = ("$out", "$merge")
 LOOKUPS_WITHOUT_INDEX = 3                # then a $lookup reads the other collection once

@@ -21,11 +21,9 @@ from uuid import UUID
 
 from bson import Binary, Code, Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex, Timestamp
 
-from phantomdb.core._ext.values import document as _document
-from phantomdb.core.errors import CorruptionError
-from phantomdb.core.values import Interval
-from phantomdb.core.values.bson_classes import DECIMAL_CONTEXT, InvalidDocument, write_regex
-from phantomdb.core.values.parameters import own_value
+from phantomdb.plugin.documents import DECIMAL_CONTEXT, InvalidDocument, decode_document, encode_document, write_regex
+from phantomdb.plugin.errors import CorruptionError
+from phantomdb.plugin.values import Interval, own_value
 
 __all__ = ["DECIMAL_CONTEXT", "MISSING", "Binary", "Code", "Decimal128", "Document", "Int64", "InvalidDocument",
            "MaxKey", "MinKey", "Missing", "ObjectId", "Regex", "Timestamp", "decode", "decode_value", "encode", "equal",
@@ -54,16 +52,16 @@ _UNCHANGED = frozenset({type(None), bool, float, str, bytes})
 def encode(value: object) -> bytes:
     """A value as core stores it. InvalidDocument: a document cannot hold its class; OverflowError: an int over 64
     bits."""
-    return _document.encode(value, True)
+    return encode_document(value, True)
 
 
 def pack(document: Document | list[Any]) -> bytes:
     """A document for decode(), without any loss: moments of SQL tables have microseconds."""
-    return _document.encode(document)
+    return encode_document(document)
 
 
 def decode_value(data: bytes) -> Any:
-    return _document.decode(data, True)
+    return decode_document(data, True)
 
 
 def stored(value: Any) -> Any:
@@ -73,7 +71,7 @@ def stored(value: Any) -> Any:
 
 def decode(data: bytes) -> Document:
     """Decodes a document."""
-    value = _document.decode(data, True)
+    value = decode_document(data, True)
     if not isinstance(value, dict):
         raise CorruptionError("a document is not an object")
     return value

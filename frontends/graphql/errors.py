@@ -13,9 +13,8 @@ from typing import Any
 
 from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
-from phantomdb.core._ext.wire.json_writer import NotFinite, NullValue
-from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.plugin.errors import PhantomError, QueryError
+from phantomdb.plugin.text import NotFinite, NullValue
 
 PARSE_FAILED = "GRAPHQL_PARSE_FAILED"
 VALIDATION_FAILED = "GRAPHQL_VALIDATION_FAILED"

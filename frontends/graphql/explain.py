@@ -11,12 +11,10 @@ from typing import TYPE_CHECKING, Any
 
 from graphql import DirectiveLocation, GraphQLDirective
 
-from phantomdb.core.plans import plan
-from phantomdb.core.query.query_executor import Profile
-from phantomdb.core.query.rows.parts import NodeSummary
+from phantomdb.plugin.plans import NodeSummary, Profile, plan
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.plugin.sessions import Session
 
 EXPLAIN = GraphQLDirective("explain", [DirectiveLocation.QUERY], description="Adds the query plans to the response.")
 

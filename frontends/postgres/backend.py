@@ -15,20 +15,6 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from typing import IO, TYPE_CHECKING, cast
 
-from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError
-from phantomdb.core.errors.statements import (
-    DuplicateCursor,
-    DuplicateStatement,
-    FeatureNotSupported,
-    IntegrityViolation,
-    NotInThatState,
-    SessionTerminated,
-    StatementCancelled,
-    SyntaxFailure,
-    TransactionAborted,
-    UndefinedCursor,
-    UndefinedStatement,
-)
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.fields import read_bind
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat
@@ -50,13 +36,29 @@ from phantomdb.frontends.postgres.messages import (
 from phantomdb.frontends.postgres.portals import Portal, Prepared, TextFormats, adopted, require_types
 from phantomdb.frontends.postgres.quick import Quick
 from phantomdb.frontends.postgres.reports import Reports
-from phantomdb.frontends.sql.statements import Statement, Statements
+from phantomdb.plugin.errors import (
+    DatabaseClosed,
+    DuplicateCursor,
+    DuplicateStatement,
+    FeatureNotSupported,
+    FeedLost,
+    IntegrityViolation,
+    NotInThatState,
+    NotLeader,
+    PhantomError,
+    SessionTerminated,
+    StatementCancelled,
+    SyntaxFailure,
+    TransactionAborted,
+    UndefinedCursor,
+    UndefinedStatement,
+)
+from phantomdb.plugin.postgres import Statement, Statements
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.interfaces import Host
-    from phantomdb.core.query.result import Result, Row
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.output import Output
+    from phantomdb.plugin.frontend import Host
+    from phantomdb.plugin.sessions import Result, Row, Session
 
 PORTION_ROWS = 500                       # converted at a time
 PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000                   # unnamed statements that a session keeps, and of each

@@ -9,18 +9,6 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from phantomdb.core.catalog.system.binary_values import (
-    binary_reader,
-    binary_writer,
-    decoded,
-    encoded,
-    shown_oid,
-    shown_type,
-)
-from phantomdb.core.catalog.system.types import TYPES, type_modifier
-from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.values import JSON, TEXT, VOID, Kind, Type, array
-from phantomdb.core.values.casts import caster, writer
 from phantomdb.frontends.postgres._ext.fields import (
     BINARY_INTEGER,
     BOOLEAN,
@@ -31,7 +19,19 @@ from phantomdb.frontends.postgres._ext.fields import (
     ValueReader,
 )
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
-from phantomdb.frontends.sql.statements import Columns
+from phantomdb.plugin.errors import InvalidParameterValue
+from phantomdb.plugin.postgres import (
+    TYPES,
+    Columns,
+    binary_reader,
+    binary_writer,
+    decoded,
+    encoded,
+    shown_oid,
+    shown_type,
+    type_modifier,
+)
+from phantomdb.plugin.values import JSON, TEXT, VOID, Kind, Type, array, caster, text_writer
 
 TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"                    # as Bind says it for all values
 _COLUMN = struct.Struct(">IhIhih")
@@ -86,7 +86,7 @@ def _output(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
     if is_binary:
         code = UTF8 if is_plain else BINARY_INTEGER if oid in _INTEGERS else CALL
         return code, _INTEGERS.get(oid, 0), binary_writer(type_, encoding)
-    text = writer(type_)
+    text = text_writer(type_)
     code = UTF8 if is_plain else INTEGER if oid in _INTEGERS else BOOLEAN if type_.kind is Kind.BOOL else CALL
     return code, 0, lambda value: encoded(text(value), encoding)
 

@@ -8,10 +8,10 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.plugin.errors import QueryError
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.sql.statements import Statements
+    from phantomdb.plugin.postgres import Statements
 
 SHORTEST_PAUSE_S = 0.02                  # between two looks at the clock
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 from phantomdb.frontends.postgres.messages import error_response, message
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.interfaces import Host
+    from phantomdb.plugin.frontend import Host
 
 SENT_BYTES = 1 << 17                     # at a time, of a long answer
 

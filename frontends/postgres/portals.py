@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.catalog.system.binary_values import shown_oid
-from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.postgres.formats import (
     BINARY_FORMAT,
     TEXT_FORMAT,
@@ -20,12 +18,13 @@ from phantomdb.frontends.postgres.formats import (
     value_reader,
 )
 from phantomdb.frontends.postgres.messages import ProtocolViolation, ResultTypeChanged
-from phantomdb.frontends.sql.statements import Columns, Cursor, Description, PreparedStatement, Statement, Statements
+from phantomdb.plugin.postgres import Columns, Cursor, Description, PreparedStatement, Statement, Statements, shown_oid
+from phantomdb.plugin.values import Kind, Type
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import Result
     from phantomdb.frontends.postgres._ext.fields import ValueReader
     from phantomdb.frontends.postgres._ext.quick_queries import Known
+    from phantomdb.plugin.sessions import Result
 
 FORMATS_MAX = 16                         # kept for a statement
 PLANS_MAX = 256                          # whose formats a session keeps for simple queries

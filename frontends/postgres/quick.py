@@ -9,17 +9,18 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.statement_runs import RunCounter
-from phantomdb.core.query.result import Result
 from phantomdb.frontends.postgres._ext.quick_queries import Known, QuickQueries
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Portal, Prepared
-from phantomdb.frontends.sql.statements import Shortcut, Statement, Statements, lift
+from phantomdb.plugin.fast import RunCounter
+from phantomdb.plugin.postgres import Shortcut, Statement, Statements
+from phantomdb.plugin.sessions import Result
+from phantomdb.plugin.text import sql_text
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.interfaces import Host
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.formats import RowFormat
-    from phantomdb.frontends.sql.statements import Description
+    from phantomdb.plugin.frontend import Host
+    from phantomdb.plugin.postgres import Description
+    from phantomdb.plugin.sessions import Session
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
 _NO_ROWS = Result()
@@ -40,7 +41,7 @@ class Quick(QuickQueries):
     parsed: dict[bytes, Prepared]
 
     def __init__(self, host: Host, sql: Statements, portals: dict[str, Portal], answered: Callable[[], None]) -> None:
-        super().__init__(sql.session, sql.prepared, portals, Prepared, lift, sql.context,
+        super().__init__(sql.session, sql.prepared, portals, Prepared, sql_text.lift, sql.context,
                          partial(host.commit_after, done=answered))
         self._host, self._sql, self._answered = host, sql, answered
 
@@ -73,7 +74,7 @@ class Quick(QuickQueries):
         known = self._known(shortcut, form, tag, False)
         if not shortcut.places:
             self.texts[text] = known
-        elif (lifted := lift(text)) is not None:
+        elif (lifted := sql_text.lift(text)) is not None:
             known.source = lifted[1]
             self.shapes[lifted[0]] = known
 

@@ -3,13 +3,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query.notices import SEVERITIES, Notice
 from phantomdb.frontends.postgres.messages import INT32, message, notice_response
+from phantomdb.plugin.sessions import SEVERITIES, Notice
 
 if TYPE_CHECKING:
-    from phantomdb.core.notifications.hub import Listener
     from phantomdb.frontends.postgres.output import Output
-    from phantomdb.frontends.sql.statements import Statements
+    from phantomdb.plugin.postgres import Statements
+    from phantomdb.plugin.sessions import Listener
 
 REPORTED = ("application_name", "client_encoding", "DateStyle", "default_transaction_read_only", "in_hot_standby",
             "integer_datetimes", "IntervalStyle", "is_superuser", "server_encoding", "server_version",

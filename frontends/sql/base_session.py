@@ -10,23 +10,6 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core import context
-from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.activity.history import TEXT_MAX
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    GroupingError,
-    InvalidColumnReference,
-    QueryError,
-    SyntaxFailure,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.fast.plans import prepare
-from phantomdb.core.query.result import Result, RowStream
-from phantomdb.core.query.sessions.session import StalePlan
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.collections import CollectionFields
@@ -45,12 +28,24 @@ from phantomdb.frontends.sql.plan_cache import BoundStatement, FastStatements, P
 from phantomdb.frontends.sql.settings import PreparedStatement, SessionConfiguration
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.parse import CHANGES
+from phantomdb.plugin.errors import (
+    FeatureNotSupported,
+    FieldMismatch,
+    GroupingError,
+    InvalidColumnReference,
+    QueryError,
+    SyntaxFailure,
+)
+from phantomdb.plugin.fast import prepare_fast
+from phantomdb.plugin.frontend import Bounded
+from phantomdb.plugin.plans import Builder, plan
+from phantomdb.plugin.sessions import TEXT_MAX, Result, RowStream, StalePlan, context
+from phantomdb.plugin.values import Type
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Function
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.support.shortcuts import Reason
+    from phantomdb.plugin.catalog import Catalog, Function
+    from phantomdb.plugin.fast import Reason
+    from phantomdb.plugin.sessions import Session
 
 T = TypeVar("T")
 
@@ -247,7 +242,7 @@ class BaseSqlSession(ABC):
         elif queries.builder.same_parameters:                # or that other parameters are equal
             obstacle = "sql_parameter_types"
         else:
-            fast = prepare(bound, self.session.executor.prepared, catalog, tag, used,
+            fast = prepare_fast(bound, self.session.executor.prepared, catalog, tag, used,
                            is_typed=is_typed or queries.variables is not None)
             obstacle = fast_paths.obstacle_in(bound) if fast is None else None
         if isinstance(tree, plan.Query):

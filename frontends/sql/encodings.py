@@ -1,7 +1,7 @@
 """The encodings in which a client of PostgreSQL's protocol may talk. Stored text is always UTF-8."""
 from __future__ import annotations
 
-from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.plugin.errors import InvalidParameterValue
 
 # Python's codec for each of PostgreSQL's names. SQL_ASCII means that nothing is converted.
 CODECS = {

@@ -4,18 +4,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.statement_runs import GuardedRun
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, VOLATILE, facts
-from phantomdb.core.query.fast.queries import FastQuery
-from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
-from phantomdb.core.values.parameters import is_wide
 from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, fast_key
+from phantomdb.plugin.fast import FastChange, FastQuery, FastRead, FastStatement, GuardedRun
+from phantomdb.plugin.plans import CONTEXT, ELSEWHERE, ROUTINE, VOLATILE, facts, plan
+from phantomdb.plugin.values import is_wide
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.frontends.sql.plan_cache import BoundStatement
+    from phantomdb.plugin.fast import Reason
+    from phantomdb.plugin.sessions import Session
 
 
 def obstacle_in(statement: plan.Statement) -> Reason:
@@ -75,6 +72,6 @@ def described(session: Session, bound: BoundStatement, parameters: Parameters, i
         return "none (sql_many_rows)"
     if isinstance(fast, FastQuery | FastChange):
         return "none (sql_many_rows)" if not is_for_rows else "query" if isinstance(fast, FastQuery) else "change"
-    from phantomdb.core.query.fast.changes import SessionChange  # it loads the modules for tables
+    from phantomdb.plugin.fast import SessionChange  # it loads the modules for tables
     assert isinstance(fast, SessionChange)
     return "change in the session" if fast.needs_session else "change, or in the session if its triggers need one"

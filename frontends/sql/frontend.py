@@ -15,21 +15,6 @@ from functools import cache
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.rows.statement_runs import KnownTexts
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.errors.statements import (
-    CharacterNotInRepertoire,
-    FeatureNotSupported,
-    QueryError,
-    StatementTooComplex,
-    SyntaxFailure,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.query.fast import control
-from phantomdb.core.query.fast.statements import FastChange, FastStatement
-from phantomdb.core.query.planning.rewrite import walk
-from phantomdb.core.query.result import Result, Row, RowStream
-from phantomdb.core.values.parameters import own_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters, fast_key, parameter_values, representative
 from phantomdb.frontends.sql.plan_cache import BoundStatement
@@ -45,16 +30,27 @@ from phantomdb.frontends.sql.syntax.lifting import (
     with_parameter_lists,
 )
 from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS
+from phantomdb.plugin.errors import (
+    CharacterNotInRepertoire,
+    FeatureNotSupported,
+    QueryError,
+    StatementTooComplex,
+    SyntaxFailure,
+)
+from phantomdb.plugin.fast import CONTROL_TAGS, Control, FastChange, FastStatement, KnownTexts
+from phantomdb.plugin.plans import plan, walk
+from phantomdb.plugin.sessions import Result, Row, RowStream
+from phantomdb.plugin.text import sql_text
+from phantomdb.plugin.values import own_values
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Function, Table, Trigger
-    from phantomdb.core.context import Configuration
-    from phantomdb.core.plans.builder import Builder
-    from phantomdb.core.query.fast.attempts import Attempt
-    from phantomdb.core.query.live.queries import LiveQuery
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.binding.scope import Variables
+    from phantomdb.plugin.catalog import Function, Table, Trigger
+    from phantomdb.plugin.fast import Attempt
+    from phantomdb.plugin.plans import Builder
+    from phantomdb.plugin.rows import LiveQuery
+    from phantomdb.plugin.sessions import Configuration, Session
+    from phantomdb.plugin.values import Type
 
 T = TypeVar("T")
 _WITH_PARAMETERS = {"", "SELECT", "WITH", "VALUES", "INSERT", "UPDATE", "DELETE", "MERGE", "EXPLAIN"}
@@ -283,8 +279,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
                                                 bound.used, bound.version)
 
                 return self.bound(statement, parameters, work)
-            if key is not None and statement.word in control.TAGS and statement.text.strip().upper() == statement.word:
-                self._fast.put(key[0], control.Control(statement.word, statement.text))
+            if key is not None and statement.word in CONTROL_TAGS and statement.text.strip().upper() == statement.word:
+                self._fast.put(key[0], Control(statement.word, statement.text))
             from phantomdb.frontends.sql.utility import statements as utility
             return utility.run(self, statement, parameters)
         except QueryError as error:
@@ -328,7 +324,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         parameters, own = own_values(parameters), SqlSession(self.session.another())
         mismatches: Counter[tuple[str, ...]] = Counter()
 
-        from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
+        from phantomdb.plugin.rows import BoundQuery, LiveQuery
 
         def bind() -> BoundQuery:
             bound = own.bind(statements[0], parameters, mismatches)

@@ -16,27 +16,25 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.context import POSTGRESQL_VERSION, Configuration
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
+from phantomdb.plugin.access import Role
+from phantomdb.plugin.errors import (
     FeatureNotSupported,
     InvalidParameterValue,
     InvalidTransactionState,
     SyntaxFailure,
     UndefinedObject,
 )
-from phantomdb.core.query.result import Result, result_of
-from phantomdb.core.roles import Role
-from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation
-from phantomdb.core.values import TEXT, Type
-from phantomdb.core.values.time_zones import canonical_name, name_of_offset
-from phantomdb.core.version import __version__
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
+from phantomdb.plugin.frontend import __version__
+from phantomdb.plugin.postgres import POSTGRESQL_VERSION
+from phantomdb.plugin.sessions import LOCK_TIMEOUT_S, Configuration, Isolation, Result, result_of
+from phantomdb.plugin.values import TEXT, Type, canonical_zone, name_of_offset
 
 if TYPE_CHECKING:
     from random import Random
 
-    from phantomdb.core.catalog.objects import CatalogObject
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.plugin.catalog import CatalogObject
+    from phantomdb.plugin.sessions import Session
 
 Check = Callable[[str], str]
 Effect = Callable[["Session", str], None]
@@ -118,7 +116,7 @@ def _zone(text: str) -> str:
     try:
         return name_of_offset(timedelta(hours=float(text)))
     except (ValueError, OverflowError):
-        return canonical_name(text)
+        return canonical_zone(text)
 
 
 def _level(text: str) -> str:
@@ -427,7 +425,7 @@ class SessionConfiguration:
         return self.show(name) or value
 
     def listed(self, table: str) -> list[dict[str, object]]:
-        from phantomdb.core.catalog.system.types import type_row
+        from phantomdb.plugin.postgres import type_row
         if table == "pg_cursors":
             return [{"name": name, **cursor.listed()} for name, cursor in self._session.cursors.items()
                     if hasattr(cursor, "listed")]
@@ -470,7 +468,7 @@ def options_of(nodes: list[Node], known: Container[str], statement: str) -> dict
 
 
 def _outside_transaction(what: str) -> str:
-    from phantomdb.core.query.notices import warning
+    from phantomdb.plugin.sessions import warning
     return warning(f"{what} can only be used in transaction blocks", "25P01")
 
 
@@ -520,11 +518,10 @@ def begin(session: Session, modes: list[Node]) -> None:
 
 def _written_value(name: str, nodes: list[Node]) -> str:
     if "TypeCast" in nodes[0]:                               # TIME ZONE INTERVAL '-02:30' HOUR TO MINUTE
-        from phantomdb.core.functions.moments.zones import zone_of_interval
-        from phantomdb.core.values.intervals import read_interval
+        from phantomdb.plugin.values import read_interval, zone_of_interval
         ahead = zone_of_interval(read_interval(text_of_constant(nodes[0]["TypeCast"]["arg"]))).utcoffset(None)
         return name_of_offset(ahead or timedelta())
-    from phantomdb.core.functions.text.quoting import quote_ident
+    from phantomdb.plugin.text import quote_ident
     texts = map(text_of_constant, nodes)
     return ", ".join(map(quote_ident, texts) if name.lower() == "search_path" else texts)
 

@@ -1,6 +1,6 @@
 """SQL for a frontend that speaks a protocol: statements are described before they run, and have typed parameters.
 
-This module is part of the published interface (docs/frontends.md).
+Other frontends get its classes from phantomdb.plugin.postgres (docs/frontends.md).
 
     statements = Statements(session)
     (statement,) = statements.split("SELECT name FROM item WHERE id = $1")
@@ -15,25 +15,6 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import IO, TYPE_CHECKING, Any, Literal, NamedTuple, cast
 
-from phantomdb.core import context
-from phantomdb.core._ext.rows.row_reads import RangeQuery
-from phantomdb.core._ext.text.sql_text import lift
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain
-from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of
-from phantomdb.core.catalog.system.types import TYPES, VOID_OID
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    NoActiveTransaction,
-    SyntaxFailure,
-    TransactionAborted,
-    UndefinedObject,
-)
-from phantomdb.core.query.fast.control import Control
-from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
-from phantomdb.core.query.notices import warning
-from phantomdb.core.query.result import Result
-from phantomdb.core.values import VOID, Composite, Enumeration, Type, array, composed, enumerated
-from phantomdb.core.values.time_zones import zone_named
 from phantomdb.frontends.sql import descriptions, settings
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.descriptions import Columns, Description
@@ -43,13 +24,24 @@ from phantomdb.frontends.sql.syntax.parse import Statement, part, split
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
+from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Domain
+from phantomdb.plugin.errors import (
+    FeatureNotSupported,
+    NoActiveTransaction,
+    SyntaxFailure,
+    TransactionAborted,
+    UndefinedObject,
+)
+from phantomdb.plugin.fast import Control, FastChange, FastRead, FastStatement, RangeQuery
+from phantomdb.plugin.postgres import ARRAY, TYPE, TYPES, VOID_OID, id_of
+from phantomdb.plugin.sessions import Result, context, warning
+from phantomdb.plugin.values import VOID, Composite, Enumeration, Type, array, composed, enumerated, zone_named
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.frontend import SqlSession
+    from phantomdb.plugin.sessions import Session
 
-__all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements",
-           "lift"]
+__all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements"]
 
 _Control = Literal["", "begin", "end", "savepoint", "rollback to", "alone"]
 _CONTROLS: dict[str, _Control] = {

@@ -13,23 +13,18 @@ from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from phantomdb.core import context
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import parts
-from phantomdb.core.catalog.objects import CatalogObject, Domain, Function, StoredExpression, Table, View
-from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.catalog.system import lookup
-from phantomdb.core.catalog.system.expressions import string_text
-from phantomdb.core.catalog.system.extensions import EXTENSION_OF
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions.registry import overloads
-from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Composite, Enumeration
 from phantomdb.frontends.sql.binding.datatypes import is_built_in
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of
+from phantomdb.plugin.catalog import Catalog, CatalogObject, Domain, Function, StoredExpression, Table, View, parts_of
+from phantomdb.plugin.catalog import Sequence as SequenceObject
+from phantomdb.plugin.errors import QueryError
+from phantomdb.plugin.plans import overloads, plan
+from phantomdb.plugin.postgres import EXTENSION_OF, current_catalog, name_of, with_schema
+from phantomdb.plugin.sessions import context
+from phantomdb.plugin.text import parse_ident, quote_ident, string_text
+from phantomdb.plugin.values import Composite, Enumeration
 
 _Named = Table | View | SequenceObject | Enumeration | Composite | Domain | Function
 _Edit = tuple[int, int, str]             # start, stop, new text
@@ -57,7 +52,7 @@ class _Text:
         self.starts = [start for _, start, _ in self.statement.tokens]
         own = catalog.schema_by_id(owner.schema)
         self.schemas = sorted(catalog.schemas(own.database), key=lambda item: (item != own, item.name != "public"))
-        self.used = set(owner.depends_on) | set(map(plan.called_routine, parts(owner.query))) if isinstance(
+        self.used = set(owner.depends_on) | set(map(plan.called_routine, parts_of(owner.query))) if isinstance(
             owner, View) else None
 
     def span(self, location: int, count: int) -> tuple[int, int]:
@@ -138,14 +133,14 @@ def resolved(owner: CatalogObject, expression: str | None = None) -> str:
     """The query of a view, or an expression of another object, for the catalog and search path of the statement."""
     assert isinstance(owner, _Named)
     if expression is not None or not isinstance(owner, View):
-        return _resolved(lookup.catalog(), owner, f"SELECT {expression}").removeprefix("SELECT ")
-    return _with_output_names(_resolved(lookup.catalog(), owner, owner.text), owner.column_names)
+        return _resolved(current_catalog(), owner, f"SELECT {expression}").removeprefix("SELECT ")
+    return _with_output_names(_resolved(current_catalog(), owner, owner.text), owner.column_names)
 
 
 def _resolved(catalog: Catalog, owner: _Named, written: str) -> str:
     text = _Text(catalog, owner, written)
-    edits = [(*span, lookup.name_of(catalog, item)) for span, item in text.others()]
-    edits += [(*span, string_text(lookup.name_of(catalog, item))) for span, item in text.quoted()]
+    edits = [(*span, name_of(catalog, item)) for span, item in text.others()]
+    edits += [(*span, string_text(name_of(catalog, item))) for span, item in text.quoted()]
     if "public" not in context.current().search_path:
         edits += [(node["location"], node["location"], "public.") for node in _nodes(text.statement.node, "FuncCall")
                   if ".".join(names_of(node["funcname"])) in EXTENSION_OF
@@ -156,8 +151,8 @@ def _resolved(catalog: Catalog, owner: _Named, written: str) -> str:
 
 
 def _with_old_columns(text: _Text, node: Node, span: tuple[int, int], item: _Named) -> Iterator[_Edit]:
-    name, tree = lookup.name_of(text.catalog, item), text.statement.node
-    scans = (part for part in parts(text.owner) if isinstance(part, plan.Scan) and part.table == item.id)
+    name, tree = name_of(text.catalog, item), text.statement.node
+    scans = (part for part in parts_of(text.owner) if isinstance(part, plan.Scan) and part.table == item.id)
     if not isinstance(item, Table) or item.is_flexible or (scan := next(scans, None)) is None:
         yield from _relation_edits(text, node, span, name, False)
         return
@@ -198,12 +193,12 @@ def _with_output_names(written: str, names: Sequence[str]) -> str:
 
 
 def _output_names(written: str) -> tuple[str, ...]:
-    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.binding.queries import QueryBinder
+    from phantomdb.plugin.plans import Builder
     statement, now = Statement(written), context.current()
     try:
-        return QueryBinder(Builder(), Names(lookup.catalog(), now.database, now.search_path), statement.as_of).bind(
+        return QueryBinder(Builder(), Names(current_catalog(), now.database, now.search_path), statement.as_of).bind(
             statement.node).names
     except QueryError:
         return ()
@@ -229,7 +224,7 @@ def with_new_names(before: Catalog, after: Catalog) -> Catalog:
     """After RENAME or SET SCHEMA: the texts of views and policies name the objects as they are called now."""
     def whole_name(catalog: Catalog, item: _Named) -> str:
         now = catalog.get(item.id)
-        return lookup.with_schema(catalog, now.schema, now.name) if isinstance(now, _Named) else ""
+        return with_schema(catalog, now.schema, now.name) if isinstance(now, _Named) else ""
 
     def renamed(owner: Table | View, written: str) -> str:
         if not any(name.lower() in written.lower() for name in changed):

@@ -9,12 +9,12 @@ from phantomdb.core._ext.rows.document_rows import ROWS
 from phantomdb.core._ext.rows.document_scan import DocumentScan
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.tables.index_layout import ID_BYTES, IndexLayout, after
-from phantomdb.core.values import JSON_NULL
 from phantomdb.frontends.document.sorting import path_values
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.values import Document
+from phantomdb.plugin.catalog import IndexState
+from phantomdb.plugin.values import JSON_NULL
 
 
 def one_of_each(documents: Documents, path: str) -> list[Document] | None:

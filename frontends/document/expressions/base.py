@@ -14,10 +14,10 @@ from itertools import takewhile
 from typing import Any, Protocol
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import ExceededMemoryLimit, ExpressionError, Overflow
 from phantomdb.frontends.document.values import MISSING, Document
+from phantomdb.plugin.errors import LimitExceeded
 
 MADE_BYTES = 100_000_000                 # of a list or text that an expression creates, as in MongoDB
 ITEM_BYTES = 16                          # estimate for each item of a list

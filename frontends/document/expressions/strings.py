@@ -9,7 +9,6 @@ from typing import Any
 
 from bson import Code
 
-from phantomdb.core.functions.text.expressions import Expression
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
     CHECK,
@@ -30,6 +29,7 @@ from phantomdb.frontends.document.expressions.base import (
 from phantomdb.frontends.document.filters.conjuncts import is_regex, option_flags
 from phantomdb.frontends.document.operands import compile_pattern, truncated
 from phantomdb.frontends.document.values import MISSING, Document
+from phantomdb.plugin.plans import RegularExpression
 
 # MongoDB changes the case of ASCII letters alone.
 _UPPER, _LOWER = str.maketrans(ascii_lowercase, ascii_uppercase), str.maketrans(ascii_uppercase, ascii_lowercase)
@@ -193,7 +193,7 @@ _replace("$replaceAll", -1)
 
 # -------------------------------------------------------------------- regular expressions
 
-def _pattern(regex: Any, options: Any, name: str) -> Expression | None:
+def _pattern(regex: Any, options: Any, name: str) -> RegularExpression | None:
     if not is_null(options):
         need_text(options, name, 51106)
     flags = option_flags(options, name) if not is_null(options) else 0
@@ -207,13 +207,13 @@ def _pattern(regex: Any, options: Any, name: str) -> Expression | None:
     return compile_pattern(need_text(regex, name, 51105), flags)
 
 
-def _regex(name: str, otherwise: Callable[[], Any]) -> Callable[[Callable[[Expression, str, Any], Any]], None]:
+def _regex(name: str, otherwise: Callable[[], Any]) -> Callable[[Callable[[RegularExpression, str, Any], Any]], None]:
     """Declares an operator by a function of regular expression, text and time limit. `otherwise`: the result if one of
     the first two is null."""
-    def decorate(function: Callable[[Expression, str, Any], Any]) -> None:
+    def decorate(function: Callable[[RegularExpression, str, Any], Any]) -> None:
         def compile_(argument: Any, compile_expression: Compile) -> Evaluate:
             parts = compile_named(name, argument, ("input", "regex"), ("options",), compile_expression)
-            used: tuple[Any, Expression | None] = (MISSING, None)            # mostly the same for all documents
+            used: tuple[Any, RegularExpression | None] = (MISSING, None)            # mostly the same for all documents
 
             def evaluate(document: Document, variables: Variables) -> Any:
                 nonlocal used
@@ -238,16 +238,16 @@ def _match_document(match: Any) -> dict[str, Any]:
 
 
 @_regex("$regexMatch", bool)
-def regex_match(expression: Expression, text: str, limit: Any) -> bool:
+def regex_match(expression: RegularExpression, text: str, limit: Any) -> bool:
     return expression.search(text, limit) is not None
 
 
 @_regex("$regexFind", type(None))
-def regex_find(expression: Expression, text: str, limit: Any) -> Any:
+def regex_find(expression: RegularExpression, text: str, limit: Any) -> Any:
     match = expression.search(text, limit)
     return None if match is None else _match_document(match)
 
 
 @_regex("$regexFindAll", list)
-def regex_find_all(expression: Expression, text: str, limit: Any) -> list[dict[str, Any]]:
+def regex_find_all(expression: RegularExpression, text: str, limit: Any) -> list[dict[str, Any]]:
     return [_match_document(match) for match in expression.matches(text, limit=limit)]

@@ -15,15 +15,15 @@ from uuid import UUID
 
 from bson import Int64, ObjectId
 
-from phantomdb.core import context
 from phantomdb.core._ext.dataclass import dataclass, field
-from phantomdb.core._ext.rows.matcher import Matcher
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expressions.base import CHECK, is_true
 from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms, has_operators, is_regex, option_flags
 from phantomdb.frontends.document.operands import compile_pattern, truncated, type_mask, whole
 from phantomdb.frontends.document.values import Document, Regex
+from phantomdb.plugin.documents import Matcher
+from phantomdb.plugin.sessions import context
 
 Tree = tuple[Any, ...]
 Path = tuple[str, ...]

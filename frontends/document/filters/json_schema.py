@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from phantomdb.core._ext.values.document_order import compare
-from phantomdb.core.functions.text.expressions import Expression
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import FailedToParse, TypeMismatch, of_some_depth
 from phantomdb.frontends.document.operands import TYPE_NUMBERS, compile_pattern, type_mask, whole
 from phantomdb.frontends.document.values import Document, order_key
+from phantomdb.plugin.documents import compare
+from phantomdb.plugin.plans import RegularExpression
 
 Test = Callable[[Any], bool]
 
@@ -264,7 +264,7 @@ def _bool_or_schema(keyword: str, specified: Any) -> Schema | None:
     return Schema(specified)
 
 
-def _is_covered(name: str, patterns: list[Expression]) -> bool:
+def _is_covered(name: str, patterns: list[RegularExpression]) -> bool:
     return any(pattern.search(name) for pattern in patterns)
 
 

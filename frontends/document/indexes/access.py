@@ -17,18 +17,18 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
-from phantomdb.core.catalog.objects import ColumnStatistics, Index, IndexState, Table
-from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.access import ENTRY_COST, START_COST, Access, Figures, candidates_for_terms
 from phantomdb.core.query.planning.access_terms import Choice, Term
 from phantomdb.core.query.planning.selectivity import fraction_of
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST
 from phantomdb.core.tables.index_layout import ByteRange, IndexLayout, after
-from phantomdb.core.values import ANY
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
 from phantomdb.frontends.document.storage.tables import DocumentTable
+from phantomdb.plugin.catalog import ColumnStatistics, Index, IndexState, Table
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import ANY
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionKeySpace

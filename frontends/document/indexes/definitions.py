@@ -7,12 +7,6 @@ from typing import Any
 
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps
 
-from phantomdb.core._ext.values.document import encode
-from phantomdb.core.catalog.constraints import IndexDefinition
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, IndexColumn, StoredExpression
-from phantomdb.core.functions.documents.matching import NAME
-from phantomdb.core.plans import plan
-from phantomdb.core.values import ANY, BOOL, BYTES, JSON
 from phantomdb.frontends.document.errors import (
     BadValue,
     CannotCreateIndex,
@@ -25,6 +19,11 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX, generated_name,
 from phantomdb.frontends.document.indexes.partial import SPARSE, filter_of
 from phantomdb.frontends.document.storage.tables import DocumentTable
 from phantomdb.frontends.document.values import Document
+from phantomdb.plugin.catalog import FLEXIBLE_KEY, IndexColumn, StoredExpression
+from phantomdb.plugin.ddl import IndexDefinition
+from phantomdb.plugin.documents import MATCH_FUNCTION, encode_document
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import ANY, BOOL, BYTES, JSON
 
 _KNOWN = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds"}
 _IDENTITY = ("unique", "sparse", "partialFilterExpression")      # they distinguish indexes over the same keys
@@ -85,11 +84,11 @@ def _predicate(document: Mapping[str, Any], paths: list[str]) -> tuple[Tree | No
 def _condition(table: DocumentTable, tree: Tree, text: str) -> StoredExpression:
     identity, fields = table.table.columns
     try:
-        encoded = encode(tree)
+        encoded = encode_document(tree)
     except TypeError:
         raise CannotCreateIndex("partialFilterExpression compares values only: no $regex, $expr or $jsonSchema"
                                 ) from None
-    return StoredExpression(text, plan.Call(BOOL, NAME, (
+    return StoredExpression(text, plan.Call(BOOL, MATCH_FUNCTION, (
         plan.Column(ANY, identity.id, identity.name), plan.Column(JSON, fields.id, fields.name),
         plan.Literal(BYTES, encoded))))
 

@@ -13,8 +13,6 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.plans import plan
-from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ
 from phantomdb.frontends.document.planning.values import (
     NUMBERS,
     Absence,
@@ -25,6 +23,8 @@ from phantomdb.frontends.document.planning.values import (
     constant,
     value_at,
 )
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ
 
 Compile = Callable[["Expressions", Any], Value]
 OPERATORS: dict[str, Compile] = {}

@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.query.planning.counts import counted
 from phantomdb.core.tables.index_layout import ID_BYTES, after
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.storage.documents import Documents, Match, PlainDocuments
+from phantomdb.plugin.rows import counted
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.stages.base import Pipeline

@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core._ext.dataclass import dataclass, field
-from phantomdb.core.query.workspace import Workspace
 from phantomdb.frontends.document.errors import CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expressions.base import Evaluate, Variables, fail
 from phantomdb.frontends.document.expressions.compiler import now
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.values import MISSING, Document, decode, pack
+from phantomdb.plugin.sessions import Workspace
 
 Stage = Callable[[Iterable[Document]], Iterator[Document]]
 Pipeline = Sequence[Mapping[str, Any]]

@@ -18,15 +18,9 @@ from bson import ObjectId
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.document_rows import COUNT, ROWS
 from phantomdb.core._ext.rows.document_scan import DocumentScan
-from phantomdb.core._ext.rows.matcher import Matcher
 from phantomdb.core._ext.rows.row_changes import require_unchanged
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import IntegrityViolation, RowNotWanted, UniqueViolation
-from phantomdb.core.tables.index_layout import Row
-from phantomdb.core.tables.rows import RowTransaction, utc_now
-from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.writer import TableWriter
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import ConstraintFailure, DuplicateKey
@@ -38,11 +32,14 @@ from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.sizes import check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
 from phantomdb.frontends.document.values import Document
+from phantomdb.plugin.documents import Matcher
+from phantomdb.plugin.errors import IntegrityViolation, PhantomError, RowNotWanted, UniqueViolation
+from phantomdb.plugin.rows import Row, RowStatement, RowTransaction, utc_now
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.document_writer import DocumentWriter
     from phantomdb.core._ext.storage.transaction import TransactionCore
-    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.plugin.sessions import QueryEngine
 
 FIRST_BATCH = 20                         # documents read at once: few at first, then more
 MOST_BATCH = 1000

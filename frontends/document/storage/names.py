@@ -5,18 +5,17 @@ from typing import TYPE_CHECKING
 
 from pymongo.errors import InvalidName
 
-from phantomdb.core.catalog.constraints import rename_index
-from phantomdb.core.catalog.definition import collection, create_table, rename_relation
 from phantomdb.core.catalog.keys import VERSION_KEY
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table
-from phantomdb.core.errors.statements import UndefinedSchema, WrongObjectType
-from phantomdb.core.roles import Role
 from phantomdb.frontends.document.indexes.names import stored_name
+from phantomdb.plugin.access import Role
+from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Table
+from phantomdb.plugin.ddl import collection, create_table, rename_index, rename_relation
+from phantomdb.plugin.errors import UndefinedSchema, WrongObjectType
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.plugin.catalog import Catalog
+    from phantomdb.plugin.rows import RowTransaction
+    from phantomdb.plugin.sessions import Session
 
 
 def schemas(session: Session, catalog: Catalog) -> list[int]:

@@ -19,21 +19,9 @@ from bson import ObjectId, Regex
 from bson.json_util import loads
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.values import document as _document
 from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Index, IndexState, Table
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.query.engine import QueryEngine
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.tables.collections import is_exact_in_keys
-from phantomdb.core.tables.documents import tree_in
-from phantomdb.core.tables.index_layout import ByteRange, OrderedKeys, Row
+from phantomdb.core.tables.index_layout import ByteRange, OrderedKeys
 from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.tables.rows import DEFAULT, HIDDEN
-from phantomdb.core.values import ANY, JSON, JSON_NULL, Kind, Type, Value
-from phantomdb.core.values.casts import caster
-from phantomdb.core.values.coercion import Context, can_cast
-from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
 from phantomdb.frontends.document.filters.compiler import Filter, Tree
@@ -43,6 +31,13 @@ from phantomdb.frontends.document.indexes.key_ranges import class_range, denied_
 from phantomdb.frontends.document.indexes.names import ID_INDEX, shown_name
 from phantomdb.frontends.document.indexes.partial import has_all
 from phantomdb.frontends.document.values import MISSING, Document
+from phantomdb.plugin.catalog import FLEXIBLE_KEY, Index, IndexState, Table
+from phantomdb.plugin.documents import decode_document, encode_document, is_exact_in_keys, tree_in
+from phantomdb.plugin.errors import QueryError
+from phantomdb.plugin.frontend import Bounded
+from phantomdb.plugin.rows import DEFAULT, HIDDEN, Row
+from phantomdb.plugin.sessions import QueryEngine
+from phantomdb.plugin.values import ANY, JSON, JSON_NULL, CastContext, Kind, Type, Value, can_cast, caster, type_of
 
 CACHED_SHAPES = 200                      # of filters, with the access paths that access.py has chosen for them
 ID = FLEXIBLE_KEY
@@ -157,7 +152,7 @@ class CollectionTable(DocumentTable):
                 last = now - span
             except OverflowError:                            # no moment is that old
                 continue
-            gone: Tree = ("or", *(("lte", path, _document.encode(moment)) for moment in (
+            gone: Tree = ("or", *(("lte", path, encode_document(moment)) for moment in (
                 last, last.replace(tzinfo=None), last.date())))
             predicate = None if index.index.predicate is None else tree_in(index.index.predicate)
             rules.append(gone if predicate is None else ("and", predicate, gone))
@@ -168,12 +163,12 @@ class CollectionTable(DocumentTable):
         shown: object = stored
         fields = {} if shown is HIDDEN else shown
         assert isinstance(fields, dict)
-        return _document.encode({ID: None if identity is JSON_NULL else identity, **fields})
+        return encode_document({ID: None if identity is JSON_NULL else identity, **fields})
 
     def row(self, document: Document, old: Row | None) -> Sequence[Any]:
         identity = document[ID]
         self.check_id(identity)
-        stored: Any = _document.decode(values.encode(document))
+        stored: Any = decode_document(values.encode(document))
         key = stored[ID]
         if is_exact_in_keys(key):
             del stored[ID]
@@ -238,7 +233,7 @@ class SqlTable(DocumentTable):
         for name, value in zip(self.names, cells, strict=True):
             if value is not HIDDEN:
                 fields[name] = _dated(value)
-        return _document.encode(fields)
+        return encode_document(fields)
 
     def _identity(self, row_key: bytes, row: Row) -> Any:
         if self.layout.has_hidden_key:
@@ -258,7 +253,7 @@ class SqlTable(DocumentTable):
         return values.decode(self.encoded(b"", row)).get(ID)
 
     def row(self, document: Document, old: Row | None) -> Sequence[Any]:
-        stored: Any = _document.decode(values.encode(document))
+        stored: Any = decode_document(values.encode(document))
         identity = MISSING if self.has_own_id else stored.pop(ID, MISSING)
         for name in stored:
             if name not in self.names:
@@ -304,7 +299,7 @@ class SqlTable(DocumentTable):
                                      f"{target}, and cannot be an ObjectId") from None
 
     def key(self, identity: Any) -> bytes | None:
-        value: Any = _document.decode(values.encode(identity))
+        value: Any = decode_document(values.encode(identity))
         if self.layout.has_hidden_key:
             return self.layout.hidden_row_key(value) if type(value) in (int, values.Int64) else None
         names = [self.names[position] for position in self._key_positions]
@@ -365,7 +360,7 @@ def _dated(value: Any) -> Any:
 
 def _native(value: Any, null: Any) -> Any:
     """A value in core's classes."""
-    native: Any = _document.decode(values.encode(value))
+    native: Any = decode_document(values.encode(value))
     return null if native is None else native
 
 
@@ -377,7 +372,8 @@ def _assigned(name: str, value: Any, target: Type) -> Any:
         element = target.element
         return [None if item is None else _assigned(name, item, element) for item in value]
     source = type_of(value)
-    if not can_cast(source, target, Context.EXPLICIT if target.enumeration or target.form else Context.ASSIGNMENT):
+    how = CastContext.EXPLICIT if target.enumeration or target.form else CastContext.ASSIGNMENT
+    if not can_cast(source, target, how):
         raise TypeMismatch(f'column "{name}" is of type {target}, the value is of type {source}')
     return caster(source, target, False)(value)
 
@@ -389,7 +385,7 @@ def _exactly(value: Any, target: Type) -> Any:
     native = _native(value, None)
     try:
         converted = _assigned("", native, target)
-        same = values.equal(values.decode_value(_document.encode(_dated(converted))), value)
+        same = values.equal(values.decode_value(encode_document(_dated(converted))), value)
     except (TypeMismatch, QueryError, TypeError):
         return MISSING
     return converted if same else MISSING

@@ -5,9 +5,6 @@ from typing import Any
 
 from pymongo.operations import IndexModel
 
-from phantomdb.core.catalog.definition import drop_database
-from phantomdb.core.catalog.dependencies import drop_relations
-from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
 from phantomdb.frontends.document.filters.compiler import compile_filter
@@ -15,6 +12,8 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
+from phantomdb.plugin.ddl import drop_database, drop_relations
+from phantomdb.plugin.rows import RowTransaction
 
 MAIN = "main"                            # the database that always exists
 

@@ -6,13 +6,13 @@ from typing import Any
 
 from bson import ObjectId
 
-from phantomdb import __version__
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.storage.sizes import DOCUMENT_BYTES_MAX
 from phantomdb.frontends.document.wire.failures import UnsatisfiableWriteConcern
 from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
 from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.frontends.document.wire.sessions import IDLE_MINUTES
+from phantomdb.plugin.frontend import __version__
 
 WIRE_VERSION = 25                        # documents have the semantics of MongoDB 8.0
 SET_NAME = "phantomdb"

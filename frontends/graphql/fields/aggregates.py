@@ -15,10 +15,6 @@ from typing import Any
 from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull, GraphQLObjectType
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.wire.json_writer import ConvertedShape
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.rewrite import outputs
-from phantomdb.core.values import INT
 from phantomdb.frontends.graphql.fields.basic import where
 from phantomdb.frontends.graphql.planning.calls import Origin, rows_of
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -35,6 +31,9 @@ from phantomdb.frontends.graphql.planning.groups import Groups
 from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, result_types, type_kind
 from phantomdb.frontends.graphql.schema.inputs import Inputs
 from phantomdb.frontends.graphql.schema.model import Entity
+from phantomdb.plugin.plans import outputs, plan
+from phantomdb.plugin.text import ConvertedShape
+from phantomdb.plugin.values import INT
 
 
 class Aggregates:

@@ -19,10 +19,6 @@ from typing import Any
 from graphql import FieldNode, GraphQLError
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.wire.json_writer import JsonShape
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import BOOL, INT, Kind
 from phantomdb.frontends.graphql.planning.calls import Origin, rows_of
 from phantomdb.frontends.graphql.planning.compiler import (
     WHOLE_ROW,
@@ -39,6 +35,9 @@ from phantomdb.frontends.graphql.planning.conditions import AT, Slot, at_path, c
 from phantomdb.frontends.graphql.planning.groups import GroupedSource, Groups
 from phantomdb.frontends.graphql.schema.model import AGGREGATE, CONNECTIVES, Attribute, Entity, Key, Relation
 from phantomdb.frontends.graphql.schema.scalars import identity_shape_of, loose_shape_of, scalar_of, shape_of
+from phantomdb.plugin.plans import Builder, plan
+from phantomdb.plugin.text import JsonShape
+from phantomdb.plugin.values import BOOL, INT, Kind
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,19 +28,6 @@ from graphql import (
 )
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import (
-    ConstantShape,
-    ConvertedShape,
-    JsonShape,
-    ListShape,
-    ObjectShape,
-    ValueShape,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.values import BIGINT, BOOL, Kind, Type
-from phantomdb.core.values.coercion import common_type
 from phantomdb.frontends.graphql.fields.basic import order_of, where
 from phantomdb.frontends.graphql.library import scalar_type
 from phantomdb.frontends.graphql.planning.calls import Origin, rows_of
@@ -57,6 +44,18 @@ from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.planning.slots import PackedValues, pack, unpack
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Entity
+from phantomdb.plugin.errors import FieldMismatch
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.text import (
+    ConstantShape,
+    ConvertedShape,
+    JsonShape,
+    ListShape,
+    ObjectShape,
+    ValueShape,
+    json_writer,
+)
+from phantomdb.plugin.values import BIGINT, BOOL, Kind, Type, common_type
 
 DEFAULT_PAGE_ROWS = 100                  # without `first` and `last`
 PAGE_ARGUMENTS = ("first", "last")       # numbers on which a plan depends

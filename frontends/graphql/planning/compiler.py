@@ -37,23 +37,21 @@ from graphql import (
 )
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
-from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table, View
-from phantomdb.core.frontends.services import service
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.planning.known_fields import column_type
-from phantomdb.core.query.planning.rewrite import renumbered, transform
-from phantomdb.core.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
 from phantomdb.frontends.graphql.limits import Meter
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Attribute, Entity, Relation
+from phantomdb.plugin.catalog import FLEXIBLE_KEY, Table, View
+from phantomdb.plugin.documents import column_type
+from phantomdb.plugin.frontend import service
+from phantomdb.plugin.plans import Builder, plan, renumbered, transform
+from phantomdb.plugin.text import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
+from phantomdb.plugin.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.plugin.rows import RowTransaction
+    from phantomdb.plugin.sessions import Session
 
 SCHEMA_FIELD = "phantomdb"               # in the extensions of each field of the schema
 WHOLE_ROW = -1                           # in place of the index of a column: the row itself

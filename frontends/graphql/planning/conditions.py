@@ -18,11 +18,10 @@ from typing import Any, Literal
 from graphql import GraphQLError
 
 from phantomdb.core._ext.dataclass import dataclass, replace
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import ANY, BOOL, JSON, TEXT, Kind, Type, array
 from phantomdb.frontends.graphql.schema.model import Attribute
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
+from phantomdb.plugin.plans import Builder, plan
+from phantomdb.plugin.values import ANY, BOOL, JSON, TEXT, Kind, Type, array
 
 MANY_ITEMS = 50                          # from this length on a list is one value of the plan, as a variable's list is
 

@@ -24,13 +24,12 @@ from graphql import (
 )
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.values import document
-from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.plans.builder import type_of_value
-from phantomdb.core.values import ANY, Type
 from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.schema.enums import Labels
+from phantomdb.plugin.documents import decode_document, encode_document
+from phantomdb.plugin.errors import FeatureNotSupported, PhantomError
+from phantomdb.plugin.plans import type_of_value
+from phantomdb.plugin.values import ANY, Type
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,13 +49,13 @@ def type_of(value: Any) -> Type:
 
 
 def pack(tag: int | str, values: Iterable[Any]) -> str:
-    return base64.urlsafe_b64encode(document.encode([tag, *values])).decode()
+    return base64.urlsafe_b64encode(encode_document([tag, *values])).decode()
 
 
 def unpack(text: Any, name: str) -> PackedValues:
     """GraphQLError: the text is not a `name`."""
     try:
-        decoded: Any = document.decode(base64.urlsafe_b64decode(text))
+        decoded: Any = decode_document(base64.urlsafe_b64decode(text))
         tag, *values = decoded
         if not isinstance(tag, int | str):
             raise TypeError

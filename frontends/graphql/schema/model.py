@@ -22,24 +22,25 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core._ext.dataclass import dataclass, field
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import (
+from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
+from phantomdb.frontends.graphql.schema.views import references_of_views
+from phantomdb.plugin.catalog import (
     DEFAULT_SCHEMA,
     FLEXIBLE_FIELDS,
     FLEXIBLE_KEY,
+    Catalog,
     Function,
     IndexState,
     Place,
+    Reference,
     Table,
     View,
+    all_relations,
+    is_unique,
 )
-from phantomdb.core.catalog.references import Relation as Reference
-from phantomdb.core.catalog.references import all_relations, is_unique
-from phantomdb.core.plans.plan import ROW_KEY
-from phantomdb.core.query.planning.known_fields import Field, KnownFields, fields_of_collection
-from phantomdb.core.values import ANY, JSON, Composite, Enumeration, Type
-from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
-from phantomdb.frontends.graphql.schema.views import references_of_views
+from phantomdb.plugin.documents import Field, KnownFields, fields_of_collection
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import ANY, JSON, Composite, Enumeration, Type
 
 # Types of every schema. The type of a table with such a name ends with an underscore.
 RESERVED_TYPES = frozenset({
@@ -205,7 +206,7 @@ class Entity:
         if not isinstance(table, Table) or (self.grants is not None and not (
                 self.attributes and (table.has_hidden_key or self.primary_key))):
             return ()
-        return tuple(number or ROW_KEY for number in table.primary_key)
+        return tuple(number or plan.ROW_KEY for number in table.primary_key)
 
     @property
     def inserted(self) -> Mapping[str, Attribute]:

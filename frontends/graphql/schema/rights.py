@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.access.rights import Rights
-from phantomdb.core.catalog.objects import Table, View
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Grants, Relation
+from phantomdb.plugin.access import Rights
+from phantomdb.plugin.catalog import Table, View
 
 
 def entities_of(rights: Rights, entities: dict[int, Entity]) -> dict[int, Entity]:

@@ -45,10 +45,10 @@ from graphql import (
 )
 
 from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
-from phantomdb.core.errors import PhantomError
-from phantomdb.core.values import (
+from phantomdb.frontends.graphql.library import scalar_type
+from phantomdb.plugin.errors import PhantomError
+from phantomdb.plugin.text import ConvertedShape, JsonShape, ListShape, ValueShape, json_writer
+from phantomdb.plugin.values import (
     BIGINT,
     BOOL,
     BYTES,
@@ -68,10 +68,9 @@ from phantomdb.core.values import (
     Kind,
     Type,
     array,
-    casts,
+    caster,
+    write_json,
 )
-from phantomdb.core.values.json import write_json
-from phantomdb.frontends.graphql.library import scalar_type
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +85,7 @@ class Scalar:
 def _scalar(name: str, type_: Type, description: str, classes: tuple[type, ...], url: str | None = None,
             from_number: bool = False) -> GraphQLScalarType:
     """A scalar whose text core reads. `classes`: Python classes whose values are used as they are."""
-    read = casts.caster(TEXT, type_)
+    read = caster(TEXT, type_)
 
     def from_text(text: str) -> Any:
         try:

@@ -12,12 +12,8 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Place, Table, View
-from phantomdb.core.catalog.references import Relation, is_unique
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.optimizer import conjuncts
-from phantomdb.core.query.planning.rewrite import outputs, walk
+from phantomdb.plugin.catalog import Catalog, Place, Reference, Table, View, is_unique
+from phantomdb.plugin.plans import conjuncts, outputs, plan, walk
 
 
 class End(NamedTuple):
@@ -36,7 +32,7 @@ class _Origin(NamedTuple):
     column: int
 
 
-def references_of_views(catalog: Catalog, declared: Iterable[Relation], relations: Iterable[Table | View]
+def references_of_views(catalog: Catalog, declared: Iterable[Reference], relations: Iterable[Table | View]
                         ) -> Iterator[tuple[End, End]]:
     """(the columns that refer, those that they refer to), of which at least one side is a view among `relations`, or a
     materialized one."""

@@ -4,18 +4,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from phantomdb.core.access.grants import PRIVILEGES, class_of, with_default_grants, with_grants
-from phantomdb.core.access.rights import column_ids
-from phantomdb.core.access.roles import ADMINS
-from phantomdb.core.catalog.objects import DefaultGrant, Grant, Securable, Sequence, Table, View
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    InvalidGrantOperation,
-    SyntaxFailure,
-    UndefinedColumn,
-    UndefinedSchema,
-    WrongObjectType,
-)
 from phantomdb.frontends.sql.access.roles import add, grantees
 from phantomdb.frontends.sql.definitions.alterations import find
 from phantomdb.frontends.sql.definitions.domains import find_domain
@@ -24,6 +12,16 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, options
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
+from phantomdb.plugin.access import ADMINS, PRIVILEGES, class_of, column_ids, with_default_grants, with_grants
+from phantomdb.plugin.catalog import DefaultGrant, Grant, Securable, Sequence, Table, View
+from phantomdb.plugin.errors import (
+    FeatureNotSupported,
+    InvalidGrantOperation,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedSchema,
+    WrongObjectType,
+)
 
 _CLASSES = {"OBJECT_TABLE": "table", "OBJECT_SEQUENCE": "sequence", "OBJECT_SCHEMA": "schema",
             "OBJECT_DATABASE": "database", **dict.fromkeys(KINDS, "function")}

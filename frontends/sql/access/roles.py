@@ -6,14 +6,25 @@ from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.access import roles
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject
-from phantomdb.core.roles import OWNER, PUBLIC
 from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.access import (
+    OWNER,
+    PUBLIC,
+    add_member,
+    create_role,
+    drop_owned,
+    drop_role,
+    remove_member,
+    rename_role,
+    require_role,
+    role_definition,
+    role_exists,
+)
+from phantomdb.plugin.catalog import Catalog
+from phantomdb.plugin.ddl import Change
+from phantomdb.plugin.errors import FeatureNotSupported, UndefinedObject
 
 _ATTRIBUTES = {"inherit": "inherits", "bypassrls": "bypasses_policies", "isreplication": "reads_past",
                "canlogin": "can_log_in"}
@@ -37,13 +48,13 @@ def grantees(work: Work, specifications: list[Node]) -> list[str]:
     names = list(dict.fromkeys(map(name_of, specifications)))
     for name in names:
         if name != PUBLIC:
-            roles.require_role(work.names.catalog, name)
+            require_role(work.names.catalog, name)
     return names
 
 
 def bind_create_role(work: Work, node: Node) -> None:
     work.definition.tag = "CREATE ROLE"
-    add(work, partial(roles.create_role, name=node["role"]))
+    add(work, partial(create_role, name=node["role"]))
     chosen = options(node.get("options", ()))
     if node["stmt_type"] == "ROLESTMT_USER":
         chosen.setdefault("canlogin", {"defname": "canlogin"})
@@ -53,7 +64,7 @@ def bind_create_role(work: Work, node: Node) -> None:
 def bind_alter_role(work: Work, node: Node) -> None:
     work.definition.tag = "ALTER ROLE"
     name = name_of(node["role"])
-    roles.require_role(work.names.catalog, name)
+    require_role(work.names.catalog, name)
     _bind_options(work, name, options(node.get("options", ())), adds=node.get("action") != -1)
 
 
@@ -61,7 +72,7 @@ def _bind_options(work: Work, name: str, chosen: dict[str, Node], *, adds: bool)
     attributes: dict[str, Any] = {_ATTRIBUTES[option]: option_flag(value) for option, value in chosen.items()
                                   if option in _ATTRIBUTES}
     if attributes:
-        add(work, lambda catalog: catalog.with_object(replace(roles.definition_of(catalog, name), **attributes)))
+        add(work, lambda catalog: catalog.with_object(replace(role_definition(catalog, name), **attributes)))
     for option, value in chosen.items():
         position = value.get("location")
         if option in _OF_THE_ADMIN and option_flag(value):
@@ -77,7 +88,7 @@ def _bind_options(work: Work, name: str, chosen: dict[str, Node], *, adds: bool)
             raise _admin_option(position)
         for other in map(name_of, value["arg"]["List"]["items"]) if option in ("addroleto", "rolemembers") else ():
             role, member = (other, name) if option == "addroleto" else (name, other)
-            add(work, partial(roles.add_member if adds else roles.remove_member, role=role, member=member))
+            add(work, partial(add_member if adds else remove_member, role=role, member=member))
 
 
 def _admin_option(position: int | None) -> FeatureNotSupported:
@@ -97,15 +108,15 @@ def bind_grant_role(work: Work, node: Node) -> None:
                                       "NOINHERIT", position=value.get("location"))
     for granted in node["granted_roles"]:
         for member in map(name_of, node["grantee_roles"]):
-            add(work, partial(roles.add_member if is_grant else roles.remove_member,
+            add(work, partial(add_member if is_grant else remove_member,
                               role=granted["AccessPriv"]["priv_name"], member=member))
 
 
 def bind_drop_role(work: Work, node: Node) -> None:
     work.definition.tag = "DROP ROLE"
     for name in dict.fromkeys(map(name_of, node["roles"])):
-        if roles.exists(work.names.catalog, name):
-            add(work, partial(roles.drop_role, name=name))
+        if role_exists(work.names.catalog, name):
+            add(work, partial(drop_role, name=name))
         elif "missing_ok" in node:
             work.notice(f'role "{name}" does not exist, skipping')
         else:
@@ -114,12 +125,12 @@ def bind_drop_role(work: Work, node: Node) -> None:
 
 def bind_rename_role(work: Work, node: Node) -> None:
     work.definition.tag = "ALTER ROLE"
-    add(work, partial(roles.rename_role, name=node["subname"], new_name=node["newname"]))
+    add(work, partial(rename_role, name=node["subname"], new_name=node["newname"]))
 
 
 def bind_drop_owned(work: Work, node: Node) -> None:
     for name in map(name_of, node["roles"]):
-        add(work, partial(roles.drop_owned, name=name))
+        add(work, partial(drop_owned, name=name))
 
 
 def bind_reassign_owned(work: Work, node: Node) -> None:

@@ -7,21 +7,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog.system.extensions import EXTENSION_OF
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    GroupingError,
-    InvalidColumnReference,
-    SyntaxFailure,
-    UndefinedFunction,
-    WindowingError,
-    WrongObjectType,
-)
-from phantomdb.core.functions.registry import FunctionKind
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import is_untyped
-from phantomdb.core.query.planning.rewrite import references
-from phantomdb.core.values import INT, TEXT, TIMESTAMPTZ, Kind
 from phantomdb.frontends.sql.binding import catalog_types, record_sets
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
@@ -33,6 +18,18 @@ from phantomdb.frontends.sql.binding.set_returning import bind_set_call
 from phantomdb.frontends.sql.binding.windows import bind_over
 from phantomdb.frontends.sql.routines.calls import bind_function
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.plugin.errors import (
+    FeatureNotSupported,
+    GroupingError,
+    InvalidColumnReference,
+    SyntaxFailure,
+    UndefinedFunction,
+    WindowingError,
+    WrongObjectType,
+)
+from phantomdb.plugin.plans import FunctionKind, is_untyped, plan, references
+from phantomdb.plugin.postgres import EXTENSION_OF
+from phantomdb.plugin.values import INT, TEXT, TIMESTAMPTZ, Kind
 
 # Functions that PostgreSQL has outside of pg_catalog. Extensions create theirs in public, and dumps name that schema.
 _OF_SCHEMAS = {"public": {"gen_random_uuid", *EXTENSION_OF}, "information_schema": {"_pg_expandarray"}}

@@ -7,9 +7,8 @@
 from __future__ import annotations
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import INT, JSON, OBJECT_NAMES, TEXT, VECTORS, Kind, Type
+from phantomdb.plugin.plans import Builder, plan
+from phantomdb.plugin.values import INT, JSON, OBJECT_NAMES, TEXT, VECTORS, Kind, Type
 
 PLAIN_JSON = replace(JSON, alias="json")
 _FROM_ZERO = "from zero"                 # the alias of an array that was a vector

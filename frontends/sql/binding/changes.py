@@ -4,20 +4,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog.objects import Column, Index, Table, View
-from phantomdb.core.errors.statements import (
-    DuplicateColumn,
-    FeatureNotSupported,
-    GeneratedColumn,
-    InvalidColumnReference,
-    SyntaxFailure,
-    UndefinedColumn,
-    UndefinedObject,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN
-from phantomdb.core.values import BIGINT, BYTES, JSON
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.collections import FieldTargets, path_of
@@ -32,6 +18,20 @@ from phantomdb.frontends.sql.definitions.expressions import INDEX, Columns
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.syntax.hints import meant
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, part
+from phantomdb.plugin.catalog import Column, Index, Table, View
+from phantomdb.plugin.documents import DOCUMENT_COLUMN
+from phantomdb.plugin.errors import (
+    DuplicateColumn,
+    FeatureNotSupported,
+    GeneratedColumn,
+    InvalidColumnReference,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedObject,
+    WrongObjectType,
+)
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import BIGINT, BYTES, JSON
 
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
 _VALUES_ONLY = {"valuesLists", "limitOption", "op"}          # of a SelectStmt that is nothing but rows

@@ -1,9 +1,7 @@
 """Values that are computed once for each row, before the step that uses them in several places."""
 from __future__ import annotations
 
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.planning.rewrite import outputs
+from phantomdb.plugin.plans import Builder, outputs, plan
 
 
 class ComputedColumns:

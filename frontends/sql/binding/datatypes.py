@@ -3,20 +3,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core import values as v
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog.objects import Domain, Table
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding.intervals import last_field
+from phantomdb.frontends.sql.syntax import hints
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin import values as v
+from phantomdb.plugin.catalog import Domain, Table
+from phantomdb.plugin.errors import (
     FeatureNotSupported,
     InvalidParameterValue,
     UndefinedColumn,
     UndefinedObject,
     UndefinedTable,
 )
-from phantomdb.core.values import Kind, Type
-from phantomdb.frontends.sql.binding.intervals import last_field
-from phantomdb.frontends.sql.syntax import hints
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin.values import Kind, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names
@@ -135,7 +135,7 @@ def stored_type(type_name: Node, names: Names) -> Type:
     while inner.element is not None:
         inner = inner.element
     if inner.composite is not None:
-        from phantomdb.core.catalog.composites import obstacle_to_storing
+        from phantomdb.plugin.catalog import obstacle_to_storing
         if (reason := obstacle_to_storing(names.catalog, inner.composite)) is not None:
             raise FeatureNotSupported(f"columns of the composite type {inner} are not supported, since {reason}; use a "
                                       "column for each field, or jsonb", position=type_name.get("location"))

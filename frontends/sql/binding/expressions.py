@@ -7,23 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.core.catalog.objects import VALUE_ID, Domain
-from phantomdb.core.errors.statements import (
-    DatatypeMismatch,
-    FeatureNotSupported,
-    IndeterminateDatatype,
-    QueryError,
-    SyntaxFailure,
-    UndefinedColumn,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import COMPARISONS, is_untyped
-from phantomdb.core.plans.facts import VOLATILE, facts
-from phantomdb.core.query.planning.rewrite import transform
-from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, array
-from phantomdb.core.values.coercion import common_type, without_parameters
-from phantomdb.core.values.numbers import read_numeric
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, modifiers_of, name_of_type, type_of
@@ -33,6 +16,31 @@ from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.binding.set_returning import record_columns
 from phantomdb.frontends.sql.binding.steps import step_value
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part, text_of
+from phantomdb.plugin.catalog import VALUE_ID, Domain
+from phantomdb.plugin.errors import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    IndeterminateDatatype,
+    QueryError,
+    SyntaxFailure,
+    UndefinedColumn,
+    WrongObjectType,
+)
+from phantomdb.plugin.plans import COMPARISONS, VOLATILE, facts, is_untyped, plan, transform
+from phantomdb.plugin.values import (
+    ANY,
+    BIT,
+    BOOL,
+    INT,
+    JSON,
+    REAL,
+    TEXT,
+    Kind,
+    array,
+    common_type,
+    read_numeric,
+    without_parameters,
+)
 
 _PREFIXES = {"-": "negate"}
 _MATCHES = {"AEXPR_LIKE": "like", "AEXPR_ILIKE": "ilike", "AEXPR_SIMILAR": "similar to"}

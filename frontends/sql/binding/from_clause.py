@@ -4,25 +4,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from phantomdb.core import context
 from phantomdb.core._ext.dataclass import dataclass, replace
-from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.errors.statements import (
-    DuplicateAlias,
-    FeatureNotSupported,
-    InsufficientPrivilege,
-    InvalidColumnReference,
-    UndefinedColumn,
-    UndefinedFunction,
-    UndefinedTable,
-)
-from phantomdb.core.functions.registry import FunctionKind
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import ROUTINE, facts
-from phantomdb.core.query.planning.rewrite import outputs, renumbered, transform
-from phantomdb.core.roles import Role
-from phantomdb.core.values import BIGINT, BYTES, DOUBLE, OID, Kind
 from phantomdb.frontends.sql.binding import catalog_types, collections, record_sets
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
@@ -33,6 +15,21 @@ from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.binding.steps import is_step, step_table
 from phantomdb.frontends.sql.routines.calls import bind_rows
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part, text_of
+from phantomdb.plugin.access import Role
+from phantomdb.plugin.catalog import Sequence as SequenceObject
+from phantomdb.plugin.catalog import Table, View
+from phantomdb.plugin.errors import (
+    DuplicateAlias,
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    InvalidColumnReference,
+    UndefinedColumn,
+    UndefinedFunction,
+    UndefinedTable,
+)
+from phantomdb.plugin.plans import ROUTINE, FunctionKind, facts, outputs, plan, renumbered, transform
+from phantomdb.plugin.sessions import context
+from phantomdb.plugin.values import BIGINT, BYTES, DOUBLE, OID, Kind
 
 _JOINS = {"JOIN_INNER": plan.JoinKind.INNER, "JOIN_LEFT": plan.JoinKind.LEFT, "JOIN_RIGHT": plan.JoinKind.RIGHT,
           "JOIN_FULL": plan.JoinKind.FULL}
@@ -351,7 +348,7 @@ class FromBinder:
 
     def _table_function(self, name: str, arguments: list[plan.Expression], alias: str, position: int | None
                         ) -> tuple[plan.TableFunction, list[plan.Column], list[str]]:
-        from phantomdb.core.functions.registry import resolve
+        from phantomdb.plugin.plans import resolve
         if name == "unnest" and len(arguments) > 1:
             types = [argument.type.element for argument in arguments]
             if any(argument.type.kind is not Kind.ARRAY for argument in arguments):

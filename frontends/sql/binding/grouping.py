@@ -15,11 +15,6 @@ from itertools import product
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.errors.statements import GroupingError, StatementTooComplex
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import SUBQUERY, facts
-from phantomdb.core.query.planning.rewrite import references, substitute, transform, walk
-from phantomdb.core.values import INT
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns
@@ -28,6 +23,9 @@ from phantomdb.frontends.sql.binding.from_clause import FromItem
 from phantomdb.frontends.sql.binding.select_list import referenced_item
 from phantomdb.frontends.sql.binding.set_returning import in_step
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, part, text_of
+from phantomdb.plugin.errors import GroupingError, StatementTooComplex
+from phantomdb.plugin.plans import SUBQUERY, facts, plan, references, substitute, transform, walk
+from phantomdb.plugin.values import INT
 
 MAX_GROUPING_SETS = 4096
 MAX_CUBE = 12

@@ -5,10 +5,10 @@
 """
 from __future__ import annotations
 
-from phantomdb.core.errors.statements import UndefinedFunction
-from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.errors import UndefinedFunction
+from phantomdb.plugin.plans import plan
 
 HYPOTHETICAL = {"rank", "dense_rank", "percent_rank", "cume_dist"}
 _ONE = {"A_Const": {"ival": {"ival": 1}}}

@@ -6,11 +6,11 @@ from __future__ import annotations
 
 import re
 
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.plans import plan
-from phantomdb.core.values import INTERVAL, TEXT
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.errors import FeatureNotSupported
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import INTERVAL, TEXT
 
 # PostgreSQL's bits of the fields, the smaller field first: its parser gives their sum.
 _FIELDS = {1 << 12: "second", 1 << 11: "minute", 1 << 10: "hour", 1 << 3: "day", 1 << 1: "month", 1 << 2: "year"}

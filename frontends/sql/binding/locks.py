@@ -5,16 +5,15 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedTable
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.rewrite import transform, walk
-from phantomdb.core.values import BYTES
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.errors import FeatureNotSupported, UndefinedTable
+from phantomdb.plugin.plans import plan, transform, walk
+from phantomdb.plugin.values import BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.from_clause import FromItem
+    from phantomdb.plugin.plans import Builder
 
 _WAITS = {"LockWaitBlock": plan.LockWait.WAIT, "LockWaitError": plan.LockWait.NOWAIT,
           "LockWaitSkip": plan.LockWait.SKIP}

@@ -4,23 +4,22 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain, Schema, Table, View
-from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding.collections import CollectionFields
+from phantomdb.frontends.sql.syntax import hints
+from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Catalog, Domain, Schema, Table, View
+from phantomdb.plugin.catalog import Sequence as SequenceObject
+from phantomdb.plugin.errors import (
     FeatureNotSupported,
     NotInThatState,
     UndefinedSchema,
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.core.values import Composite, Enumeration
-from phantomdb.frontends.sql.binding.collections import CollectionFields
-from phantomdb.frontends.sql.syntax import hints
-from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.values import Composite, Enumeration
 
 if TYPE_CHECKING:
-    from phantomdb.core.access.rights import Rights
+    from phantomdb.plugin.access import Rights
 
 Relation = Table | View | SequenceObject
 
@@ -122,7 +121,7 @@ class Names:
 
     def virtual(self, name: str, schema: str) -> Any:
         """A table of information_schema or pg_catalog; pg_catalog is searched without being named."""
-        from phantomdb.core.catalog.system import find
+        from phantomdb.plugin.postgres import find_system_table as find
         return find(schema or "pg_catalog", name)
 
 

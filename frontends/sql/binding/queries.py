@@ -12,18 +12,6 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.errors.statements import (
-    DatatypeMismatch,
-    DuplicateAlias,
-    FeatureNotSupported,
-    InvalidColumnReference,
-    QueryError,
-    SyntaxFailure,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import is_untyped, type_of_all
-from phantomdb.core.query.planning.rewrite import outputs
-from phantomdb.core.values import BIGINT, NUMERIC, Kind, Type
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -36,6 +24,16 @@ from phantomdb.frontends.sql.binding.set_returning import in_step
 from phantomdb.frontends.sql.binding.steps import is_step, step_table
 from phantomdb.frontends.sql.binding.windows import extract_windows
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of, part
+from phantomdb.plugin.errors import (
+    DatatypeMismatch,
+    DuplicateAlias,
+    FeatureNotSupported,
+    InvalidColumnReference,
+    QueryError,
+    SyntaxFailure,
+)
+from phantomdb.plugin.plans import is_untyped, outputs, plan, type_of_all
+from phantomdb.plugin.values import BIGINT, NUMERIC, Kind, Type
 
 _SET_KINDS = {"SETOP_UNION": plan.SetKind.UNION, "SETOP_INTERSECT": plan.SetKind.INTERSECT,
               "SETOP_EXCEPT": plan.SetKind.EXCEPT}

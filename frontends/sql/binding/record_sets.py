@@ -10,18 +10,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
-from phantomdb.core.plans import plan
-from phantomdb.core.values import BOOL, JSON, TEXT, Composite, Kind, Type, array
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
 from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import BOOL, JSON, TEXT, Composite, Kind, Type, array
 
 if TYPE_CHECKING:
-    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
     from phantomdb.frontends.sql.binding.names import Names
+    from phantomdb.plugin.plans import Builder
 
 POPULATING_SEVERAL = {"jsonb_populate_recordset", "json_populate_recordset"}
 POPULATING = POPULATING_SEVERAL | {"jsonb_populate_record", "json_populate_record"}

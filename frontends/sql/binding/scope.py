@@ -14,10 +14,9 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.dataclass import field as attribute
-from phantomdb.core.errors.statements import AmbiguousAlias, AmbiguousColumn, UndefinedColumn, UndefinedTable
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.rewrite import references
 from phantomdb.frontends.sql.syntax.hints import meant
+from phantomdb.plugin.errors import AmbiguousAlias, AmbiguousColumn, UndefinedColumn, UndefinedTable
+from phantomdb.plugin.plans import plan, references
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.clauses import Clause

@@ -1,14 +1,13 @@
 """Set-returning functions in a SELECT list. Each call becomes a column, and queries.py joins the functions to FROM."""
 from __future__ import annotations
 
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.functions.registry import FunctionKind, resolve
-from phantomdb.core.plans import plan
-from phantomdb.core.values import array, record
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, names_of
+from phantomdb.plugin.errors import FeatureNotSupported
+from phantomdb.plugin.plans import FunctionKind, plan, resolve
+from phantomdb.plugin.values import array, record
 
 
 def bind_set_call(binder: BaseExpressionBinder, name: str, arguments: list[plan.Expression], position: int | None

@@ -1,11 +1,11 @@
 """Steps that run before their statement: changes in WITH, and subqueries FOR UPDATE (changes/steps.py)."""
 from __future__ import annotations
 
-from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
-from phantomdb.core.plans import plan
-from phantomdb.core.values import array
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
 from phantomdb.frontends.sql.syntax.parse import Node, location_of
+from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import array
 
 
 def is_step(query: Node) -> bool:

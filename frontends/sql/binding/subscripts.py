@@ -3,11 +3,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.plans import plan
-from phantomdb.core.values import INT, JSON, TEXT, Kind, Type
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Node, text_of
+from phantomdb.plugin.errors import FeatureNotSupported
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import INT, JSON, TEXT, Kind, Type
 
 
 def type_of_part(whole: Type, steps: Sequence[Node]) -> Type:

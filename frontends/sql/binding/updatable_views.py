@@ -6,14 +6,11 @@
 from __future__ import annotations
 
 from phantomdb.core._ext.dataclass import dataclass, replace
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Column, Table, View
-from phantomdb.core.catalog.views import ShownRows, shown_rows, view_below
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedColumn
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.rewrite import transform
 from phantomdb.frontends.sql.binding.from_clause import FromItem
 from phantomdb.frontends.sql.binding.scope import NamedColumns
+from phantomdb.plugin.catalog import Catalog, Column, ShownRows, Table, View, shown_rows, view_below
+from phantomdb.plugin.errors import FeatureNotSupported, UndefinedColumn
+from phantomdb.plugin.plans import plan, transform
 
 
 @dataclass(frozen=True, slots=True)

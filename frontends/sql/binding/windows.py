@@ -6,32 +6,28 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.computed import ComputedColumns
+from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.errors import (
     FeatureNotSupported,
     InvalidPrecedingOrFollowingSize,
     UndefinedObject,
     WindowingError,
 )
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder, is_untyped
-from phantomdb.core.plans.plan import BoundKind, FrameUnit
-from phantomdb.core.query.planning.rewrite import substitute
-from phantomdb.core.values import BIGINT, INTERVAL, Kind
-from phantomdb.core.values.coercion import without_parameters
-from phantomdb.frontends.sql.binding import clauses as c
-from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.computed import ComputedColumns
-from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.plans import Builder, is_untyped, plan, substitute
+from phantomdb.plugin.values import BIGINT, INTERVAL, Kind, without_parameters
 
 _SPANNED = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
 _NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 # Bits of PostgreSQL's frameOptions (its parsenodes.h).
 _IS_SPELLED_OUT = 0x1
-_UNITS = {0x2: FrameUnit.RANGE, 0x4: FrameUnit.ROWS, 0x8: FrameUnit.GROUPS}
-_STARTS = {0x20: BoundKind.UNBOUNDED_PRECEDING, 0x200: BoundKind.CURRENT_ROW, 0x800: BoundKind.PRECEDING,
-           0x2000: BoundKind.FOLLOWING}
-_STOPS = {0x100: BoundKind.UNBOUNDED_FOLLOWING, 0x400: BoundKind.CURRENT_ROW, 0x1000: BoundKind.PRECEDING,
-          0x4000: BoundKind.FOLLOWING}
+_UNITS = {0x2: plan.FrameUnit.RANGE, 0x4: plan.FrameUnit.ROWS, 0x8: plan.FrameUnit.GROUPS}
+_STARTS = {0x20: plan.BoundKind.UNBOUNDED_PRECEDING, 0x200: plan.BoundKind.CURRENT_ROW, 0x800: plan.BoundKind.PRECEDING,
+           0x2000: plan.BoundKind.FOLLOWING}
+_STOPS = {0x100: plan.BoundKind.UNBOUNDED_FOLLOWING, 0x400: plan.BoundKind.CURRENT_ROW,
+          0x1000: plan.BoundKind.PRECEDING, 0x4000: plan.BoundKind.FOLLOWING}
 _EXCLUDED = {0x8000: "current row", 0x10000: "group", 0x20000: "ties"}
 
 
@@ -75,16 +71,16 @@ def _frame(binder: BaseExpressionBinder, window: Node, keys: Sequence[plan.SortK
     unit = next(value for bit, value in _UNITS.items() if bits & bit)
     start, stop = (next(value for bit, value in known.items() if bits & bit) for known in (_STARTS, _STOPS))
     offsets = [binder.bind(window[name]) if name in window else None for name in ("startOffset", "endOffset")]
-    if unit is FrameUnit.GROUPS and not keys:
+    if unit is plan.FrameUnit.GROUPS and not keys:
         raise WindowingError("GROUPS mode requires an ORDER BY clause", position=position)
-    if unit is FrameUnit.RANGE and len(keys) != 1 and offsets != [None, None]:
+    if unit is plan.FrameUnit.RANGE and len(keys) != 1 and offsets != [None, None]:
         raise WindowingError("RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column",
                              position=position)
 
     def offset(expression: plan.Expression | None) -> plan.Expression | None:
         if expression is None:
             return None
-        if unit is not FrameUnit.RANGE:
+        if unit is not plan.FrameUnit.RANGE:
             expression = builder.cast(expression, BIGINT)
         else:
             type_ = keys[0].expression.type

@@ -10,17 +10,6 @@ from collections.abc import Callable, Mapping
 from functools import partial
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import alteration, constraints, triggers
-from phantomdb.core.catalog import definition as d
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.names import constraint_names
-from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
-from phantomdb.core.catalog.partitions.definition import require_free_column
-from phantomdb.core.catalog.policies import with_conditions
-from phantomdb.core.catalog.spreading import set_spread
-from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
 from phantomdb.frontends.sql.binding.names import Relation
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions import filled
@@ -47,6 +36,17 @@ from phantomdb.frontends.sql.definitions.views import alter_view_options
 from phantomdb.frontends.sql.partitions.statements import bind_partition_command
 from phantomdb.frontends.sql.routines.definitions import KINDS, move_function
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import Catalog, Sequence, StoredExpression, Table, View, columns_of, constraint_names
+from phantomdb.plugin.ddl import (
+    Change,
+    ValidateCheck,
+    ValidateForeignKey,
+    require_free_column,
+    set_spread,
+    with_conditions,
+)
+from phantomdb.plugin.errors import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
 
 _DROP, _TYPE, _ADD_COLUMN, _COLUMN, _KEY, _CONSTRAINT, _OTHER = range(7)
 _Apply = Callable[[Catalog], Change]
@@ -133,15 +133,15 @@ def _unsupported(command: Node, kind: str) -> FeatureNotSupported:
 
 def _add_constraint(work: Work, table: int, node: Node) -> _Ranked:
     if "indexname" in node:
-        return _KEY, lambda catalog: constraints.add_key_by_index(catalog, table, node["indexname"], bind_key(
+        return _KEY, lambda catalog: ddl.add_key_by_index(catalog, table, node["indexname"], bind_key(
             work, {name: value for name, value in node.items() if name != "indexname"}))
     is_for_new_rows = node.get("skip_validation", False)     # NOT VALID: VALIDATE checks the existing ones
 
     def apply(catalog: Catalog) -> Change:
         bound = bind_constraint(work, work.names_in(catalog), node, x.Columns.of(catalog.table(table)))
-        change = constraints.add_constraint(catalog, table, bound)
+        change = ddl.add_constraint(catalog, table, bound)
         if is_for_new_rows and change.work and isinstance(test := change.work[0], _VALIDATIONS):
-            return Change(constraints.set_validity(change.catalog, table, test.name, False))
+            return Change(ddl.set_validity(change.catalog, table, test.name, False))
         return change
 
     return _KEY if node["contype"] in ("CONSTR_PRIMARY", "CONSTR_UNIQUE") else _CONSTRAINT, apply
@@ -161,7 +161,7 @@ def _add_column(work: Work, table: int, command: Node) -> list[_Ranked]:
             return Change(catalog)
         bound = bind_column(work, node, x.Columns.of(of))
         missing, is_constant = x.constant(bound.default) if bound.default is not None else (None, True)
-        change = alteration.add_column(catalog, table, bound, missing, fill=not is_constant)
+        change = ddl.add_column(catalog, table, bound, missing, fill=not is_constant)
         return filled.with_sequences(work.names, table, change)
 
     def unless_there(rank: int, add: _Apply) -> _Ranked:
@@ -183,7 +183,7 @@ def _drop(work: Work, table: int, command: Node) -> list[_Ranked]:
             return Change(catalog)
         if kind == "column":
             require_free_column(catalog, table, name, "drop")
-        drop = constraints.drop_constraint if kind == "constraint" else alteration.drop_column
+        drop = ddl.drop_constraint if kind == "constraint" else ddl.drop_column
         return drop(catalog, table, name, command["behavior"] == "DROP_CASCADE")
 
     return [(_DROP, apply)]
@@ -192,14 +192,14 @@ def _drop(work: Work, table: int, command: Node) -> list[_Ranked]:
 def _default(work: Work, table: int, command: Node) -> list[_Ranked]:
     name = command["name"]
     if "def" not in command:
-        return [(_DROP, lambda catalog: Change(alteration.set_default(catalog, table, name, None)))]
+        return [(_DROP, lambda catalog: Change(ddl.set_default(catalog, table, name, None)))]
 
     def apply(catalog: Catalog) -> Change:
         of = catalog.table(table)
         written = Written.behind_word(work.statement, command["def"])
         bound = x.default(work.queries, written, column_of(of, name).type, name, x.Columns.of(of))
         return filled.with_sequences(work.names, table,
-                                     Change(alteration.set_default(catalog, table, name, bound)))
+                                     Change(ddl.set_default(catalog, table, name, bound)))
 
     return [(_CONSTRAINT, apply)]
 
@@ -213,7 +213,7 @@ def _validate(_work: Work, table: int, command: Node) -> list[_Ranked]:
         if name not in constraint_names(of):
             raise UndefinedObject(f'constraint "{name}" of relation "{of.name}" does not exist', table=of.name,
                                   constraint=name)
-        catalog = constraints.set_validity(catalog, table, name, True)
+        catalog = ddl.set_validity(catalog, table, name, True)
         if any(check.name == name for check in of.checks):
             return Change(catalog, (ValidateCheck(table, name),))
         is_foreign = any(key.name == name for key in of.foreign_keys)
@@ -247,14 +247,14 @@ def _options(work: Work, table: int, command: Node) -> list[_Ranked]:
     if option is None:
         return []
     validator = read_validator(option) if command["subtype"] == "AT_SetRelOptions" else ""
-    return [(_OTHER, lambda catalog: Change(alteration.set_validator(catalog, table, validator)))]
+    return [(_OTHER, lambda catalog: Change(ddl.set_validator(catalog, table, validator)))]
 
 
 def _enable_triggers(work: Work, table: int, command: Node) -> list[_Ranked]:
     """ENABLE and DISABLE TRIGGER name, ALL or USER."""
     if command["subtype"] == "AT_DisableTrigAll":
         work.notice("foreign keys are still checked: they are no triggers here")
-    return [(_OTHER, partial(triggers.enable_triggers, table=table, name=command.get("name"),
+    return [(_OTHER, partial(ddl.enable_triggers, table=table, name=command.get("name"),
                              is_enabled=command["subtype"].startswith("AT_Enable")))]
 
 
@@ -284,9 +284,9 @@ _ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
     "AT_DropExpression": lambda work, table, command: [(_DROP, filled.drop_filling(work, table, command))],
     "AT_AddConstraint": lambda work, table, command: [_add_constraint(work, table, command["def"]["Constraint"])],
     "AT_SetNotNull": lambda _, table, command: [
-        (_COLUMN, lambda catalog: alteration.set_not_null(catalog, table, command["name"]))],
+        (_COLUMN, lambda catalog: ddl.set_not_null(catalog, table, command["name"]))],
     "AT_DropNotNull": lambda _, table, command: [
-        (_DROP, lambda catalog: Change(alteration.drop_not_null(catalog, table, command["name"])))],
+        (_DROP, lambda catalog: Change(ddl.drop_not_null(catalog, table, command["name"])))],
     "AT_AlterColumnType": lambda work, table, command: [
         (_TYPE, lambda catalog: change_type(work, catalog, table, command["name"], command["def"]["ColumnDef"]))],
     **dict.fromkeys(("AT_EnableTrig", "AT_EnableAlwaysTrig", "AT_EnableTrigAll", "AT_EnableTrigUser", "AT_DisableTrig",
@@ -305,7 +305,7 @@ def bind_rename(work: Work, node: Node) -> None:
     kind, old, new = node["renameType"], node.get("subname", ""), node["newname"]
     if kind == "OBJECT_SCHEMA":
         schema = work.names.schema(old).id
-        work.add(lambda catalog: Change(d.rename_schema(catalog, schema, new)))
+        work.add(lambda catalog: Change(ddl.rename_schema(catalog, schema, new)))
         return
     if kind == "OBJECT_DOMAIN":
         rename_domain(work, names_of(node["object"]["List"]["items"]), new)
@@ -324,7 +324,7 @@ def bind_rename(work: Work, node: Node) -> None:
     name, if_exists = QualifiedName.of(node["relation"]), "missing_ok" in node
     if kind == "OBJECT_INDEX":
         if (table := find_index(work, name, if_exists)) is not None:
-            work.add(lambda catalog: Change(constraints.rename_index(catalog, table.id, name.name, new)))
+            work.add(lambda catalog: Change(ddl.rename_index(catalog, table.id, name.name, new)))
         return
     relation = find(work, name, if_exists)
     if relation is None:
@@ -332,23 +332,23 @@ def bind_rename(work: Work, node: Node) -> None:
     if kind in _RENAMED:
         if not isinstance(relation, _RENAMED[kind]):
             raise _wrong_type(name, kind)
-        work.add(lambda catalog: Change(d.rename_relation(catalog, relation.id, new)))
+        work.add(lambda catalog: Change(ddl.rename_relation(catalog, relation.id, new)))
         return
     if isinstance(relation, View) and kind == "OBJECT_COLUMN":
-        work.add(lambda catalog: Change(d.rename_view_column(catalog, relation.id, old, new)))
+        work.add(lambda catalog: Change(ddl.rename_view_column(catalog, relation.id, old, new)))
         return
     if not isinstance(relation, Table):
         raise _wrong_type(name, "table")
     if kind == "OBJECT_TRIGGER":
-        work.add(partial(triggers.rename_trigger, table=relation.id, name=old, new_name=new))
+        work.add(partial(ddl.rename_trigger, table=relation.id, name=old, new_name=new))
         return
-    rename = _rename_column if kind == "OBJECT_COLUMN" else constraints.rename_constraint
+    rename = _rename_column if kind == "OBJECT_COLUMN" else ddl.rename_constraint
     work.add(lambda catalog: Change(rename(catalog, relation.id, old, new)))
 
 
 def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
     """Renames the column in the texts of expressions, too: users see them, and a change of type parses them again."""
-    catalog = alteration.rename_column(catalog, table, old, new)
+    catalog = ddl.rename_column(catalog, table, old, new)
     of = catalog.table(table)
     column = column_of(of, new).id
 
@@ -385,7 +385,7 @@ def _alter_index(work: Work, name: QualifiedName, if_exists: bool, commands: lis
 
 
 def _set_expiry(catalog: Catalog, table: int, name: str, ttl_s: float | None) -> Change:
-    return Change(constraints.set_expiry(catalog, table, name, ttl_s))
+    return Change(ddl.set_expiry(catalog, table, name, ttl_s))
 
 
 def find_index(work: Work, name: QualifiedName, if_exists: bool) -> Table | None:

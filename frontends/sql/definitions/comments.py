@@ -5,10 +5,6 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import alteration
-from phantomdb.core.catalog.objects import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import UndefinedColumn, UndefinedObject, UndefinedSchema, WrongObjectType
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.domains import find_domain
 from phantomdb.frontends.sql.definitions.enumerations import find_any_type
@@ -16,6 +12,10 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of, 
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
+from phantomdb.plugin.ddl import Change
+from phantomdb.plugin.errors import UndefinedColumn, UndefinedObject, UndefinedSchema, WrongObjectType
 
 Part = TypeVar("Part", Index, Check, ForeignKey, Trigger)
 _RELATIONS = ("OBJECT_TABLE", "OBJECT_VIEW", "OBJECT_MATVIEW", "OBJECT_SEQUENCE")
@@ -68,7 +68,7 @@ def _on_column(work: Work, path: list[str], text: str) -> None:
     relation = work.names.relation(name.name, name.schema)
     if not isinstance(relation, View):
         column_of(relation, column)
-        work.add(lambda catalog: Change(alteration.set_comment(catalog, relation.id, text, column)))
+        work.add(lambda catalog: Change(ddl.set_comment(catalog, relation.id, text, column)))
         return
     if column not in relation.column_names:
         raise UndefinedColumn(f'column "{column}" of relation "{relation.name}" does not exist', column=column)

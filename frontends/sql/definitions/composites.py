@@ -4,23 +4,20 @@ from __future__ import annotations
 from functools import partial
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import names as catalog_names
-from phantomdb.core.catalog.composites import columns_with, convert_column, obstacle_to_storing
-from phantomdb.core.catalog.dependencies import parts
-from phantomdb.core.catalog.enumerations import replace_type
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.catalog import checked_name, columns_with, obstacle_to_storing, parts_of
+from phantomdb.plugin.ddl import Change, convert_column, replace_type
+from phantomdb.plugin.errors import (
     DuplicateColumn,
     FeatureNotSupported,
     InvalidDefinition,
     UndefinedColumn,
     UndefinedObject,
 )
-from phantomdb.core.values import Composite, Type
-from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
-from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.values import Composite, Type
 
 
 def find_composite(work: Work, path: list[str]) -> Composite | None:
@@ -62,7 +59,7 @@ def bind_create_composite(work: Work, node: Node) -> None:
         fields[_new_name(column["colname"], fields)] = _type_of(work, column)
     schema = work.names.creation_schema(name.schema).id
     work.add(lambda catalog: Change(catalog.with_object(Composite(
-        catalog.new_id(), schema, catalog_names.checked(name.name), tuple(fields), tuple(fields.values())))))
+        catalog.new_id(), schema, checked_name(name.name), tuple(fields), tuple(fields.values())))))
 
 
 def alter_attributes(work: Work, node: Node) -> None:
@@ -84,7 +81,7 @@ def alter_attributes(work: Work, node: Node) -> None:
         else:
             fields[command["name"]] = _type_of(work, command["def"]["ColumnDef"])
         composite = replace(composite, names=tuple(fields), types=tuple(fields.values()))
-        if any(isinstance(part, Composite) and part.id == composite.id for part in parts(composite.types)):
+        if any(isinstance(part, Composite) and part.id == composite.id for part in parts_of(composite.types)):
             raise InvalidDefinition(f"composite type {composite.name} cannot be made a member of itself")
         if columns and (reason := obstacle_to_storing(work.names.catalog, composite)) is not None:
             raise FeatureNotSupported(f"a column has the type {composite.name}, which is not supported if {reason}")

@@ -4,21 +4,18 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import domains
-from phantomdb.core.catalog import names as catalog_names
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.composites import composite_of
-from phantomdb.core.catalog.objects import VALUE_ID, Check, Domain
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedObject
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.datatypes import domain_of, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import check_collation
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import VALUE_ID, Catalog, Check, Domain, checked_name, composite_of
+from phantomdb.plugin.ddl import Change
+from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import Type
 
 
 def bind_create_domain(work: Work, node: Node) -> None:
@@ -46,7 +43,7 @@ def bind_create_domain(work: Work, node: Node) -> None:
                 domain = replace(domain, checks=(*domain.checks, _check(work, domain, item)))
             case _:
                 raise SyntaxFailure("a domain has NOT NULL, DEFAULT and CHECK", position=item.get("location"))
-    work.add(lambda catalog: domains.create_domain(catalog, domain))
+    work.add(lambda catalog: ddl.create_domain(catalog, domain))
 
 
 def _value(type_: Type) -> x.Columns:
@@ -75,19 +72,19 @@ def bind_alter_domain(work: Work, node: Node) -> None:
         if "def" in node:
             written = Written.behind_word(work.statement, node["def"])
             default = x.default(work.queries, written, domain.type, domain.name, _value(domain.type))
-        now(lambda catalog, domain: domains.set_default(catalog, domain, default))
+        now(lambda catalog, domain: ddl.set_domain_default(catalog, domain, default))
     elif kind == "C":
         item = node["def"]["Constraint"]
         check = _check(work, domain, item)
-        now(lambda catalog, domain: domains.add_check(catalog, domain, check,
+        now(lambda catalog, domain: ddl.add_domain_check(catalog, domain, check,
                                                       validates="skip_validation" not in item))
     elif kind == "X":
         if "missing_ok" in node and not any(check.name == node["name"] for check in domain.checks):
             work.notice(f'constraint "{node["name"]}" of domain "{domain.name}" does not exist, skipping')
         else:
-            now(lambda catalog, domain: domains.drop_check(catalog, domain, node["name"]))
+            now(lambda catalog, domain: ddl.drop_domain_check(catalog, domain, node["name"]))
     elif kind == "V":
-        now(lambda catalog, domain: domains.validate(catalog, domain, node["name"]))
+        now(lambda catalog, domain: ddl.validate_domain(catalog, domain, node["name"]))
     else:
         raise FeatureNotSupported("ALTER DOMAIN ... SET NOT NULL and DROP NOT NULL are not supported; alter the "
                                   "columns")
@@ -96,7 +93,7 @@ def bind_alter_domain(work: Work, node: Node) -> None:
 def rename_domain(work: Work, path: list[str], name: str) -> None:
     domain = find_domain(work, path)
     work.add(lambda catalog: Change(catalog.with_object(
-        replace(catalog.domain(domain.id), name=catalog_names.checked(name)))))
+        replace(catalog.domain(domain.id), name=checked_name(name)))))
 
 
 def drop_domains(work: Work, paths: list[list[str]], if_exists: bool, cascade: bool) -> None:
@@ -107,7 +104,7 @@ def drop_domains(work: Work, paths: list[list[str]], if_exists: bool, cascade: b
         domain = find_domain(work, path)
 
         def apply(catalog: Catalog, domain: Domain = domain) -> Change:
-            return domains.drop_domain(catalog, domain, cascade)
+            return ddl.drop_domain(catalog, domain, cascade)
 
         work.add(apply)
 

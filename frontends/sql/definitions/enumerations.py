@@ -4,23 +4,22 @@ from __future__ import annotations
 from functools import partial
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import names as catalog_names
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.enumerations import (
-    add_label,
-    create_enumeration,
-    drop_enumeration,
-    rename_label,
-    replace_type,
-)
-from phantomdb.core.catalog.functions import drop_composite
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedObject, WrongObjectType
-from phantomdb.core.values import Composite, Enumeration
 from phantomdb.frontends.sql.definitions.composites import find_composite
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin.catalog import Catalog, checked_name
+from phantomdb.plugin.ddl import (
+    Change,
+    add_label,
+    create_enumeration,
+    drop_composite,
+    drop_enumeration,
+    rename_label,
+    replace_type,
+)
+from phantomdb.plugin.errors import InvalidParameterValue, UndefinedObject, WrongObjectType
+from phantomdb.plugin.values import Composite, Enumeration
 
 
 def bind_create_type(work: Work, node: Node) -> None:
@@ -51,7 +50,7 @@ def bind_add_value(work: Work, node: Node) -> None:
 
 
 def rename_type(work: Work, path: list[str], name: str) -> None:
-    renamed = replace(find_any_type(work, path), name=catalog_names.checked(name))
+    renamed = replace(find_any_type(work, path), name=checked_name(name))
     work.add(lambda catalog: replace_type(catalog, renamed))
 
 

@@ -4,19 +4,17 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import alteration
-from phantomdb.core.catalog import definition as d
-from phantomdb.core.catalog.catalog import Catalog, relation_named
-from phantomdb.core.catalog.objects import Column, Sequence
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Kind
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.columns import IDENTITIES
 from phantomdb.frontends.sql.definitions.nodes import column_of
 from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
 from phantomdb.frontends.sql.definitions.steps import Restart, Work
 from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import Catalog, Column, Sequence, relation_named
+from phantomdb.plugin.ddl import Change
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import Kind
 
 _Apply = Callable[[Catalog], Change]
 
@@ -24,8 +22,8 @@ _Apply = Callable[[Catalog], Change]
 def add_identity(work: Work, table: int, command: Node) -> _Apply:
     node = command["def"]["Constraint"]
     schema = work.names.catalog.schema_by_id(work.names.catalog.table(table).schema).name
-    sequence = d.SequenceDefinition(**sequence_options(node.get("options", ()), schema=schema).values)
-    return lambda catalog: Change(alteration.add_identity(
+    sequence = ddl.SequenceDefinition(**sequence_options(node.get("options", ()), schema=schema).values)
+    return lambda catalog: Change(ddl.add_identity(
         catalog, table, command["name"], IDENTITIES[node["generated_when"]], sequence))
 
 
@@ -34,9 +32,9 @@ def set_identity(_work: Work, table: int, command: Node) -> _Apply:
     when, chosen = _identity_options(command)
 
     def apply(catalog: Catalog) -> Change:
-        column = alteration.identity_column(catalog, table, command["name"])
+        column = ddl.identity_column(catalog, table, command["name"])
         if when:
-            catalog = alteration.set_column(catalog, table, replace(column, identity=when))
+            catalog = ddl.set_column(catalog, table, replace(column, identity=when))
         return Change(altered(catalog, column.sequence or 0, chosen))
 
     return apply
@@ -56,7 +54,7 @@ def restarts(work: Work, table: int, commands: list[Node]) -> list[Restart]:
     steps = []
     for command in commands:
         if command["subtype"] == "AT_SetIdentity" and (chosen := _identity_options(command)[1]).is_restarted:
-            column = alteration.identity_column(work.names.catalog, table, command["name"])
+            column = ddl.identity_column(work.names.catalog, table, command["name"])
             steps.append(Restart(column.sequence or 0, chosen.restart))
     return steps
 
@@ -74,7 +72,7 @@ def drop_filling(work: Work, table: int, command: Node) -> _Apply:
             kind = "an identity column" if is_identity else "a stored generated column"
             work.notice(f'column "{command["name"]}" of relation "{of.name}" is not {kind}, skipping')
             return Change(catalog)
-        drop = alteration.drop_identity if is_identity else alteration.drop_expression
+        drop = ddl.drop_identity if is_identity else ddl.drop_expression
         return drop(catalog, table, command["name"])
 
     return apply

@@ -20,23 +20,6 @@ such an index exists only by name, with WHERE false. """
 from __future__ import annotations
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import names
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.constraints import IndexDefinition, columns_named, create_index
-from phantomdb.core.catalog.definition import FLEXIBLE_FIELDS
-from phantomdb.core.catalog.objects import IndexColumn, StoredExpression, Table
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    QueryError,
-    UndefinedColumn,
-    UndefinedObject,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Kind, Type
-from phantomdb.core.values.intervals import read_interval
-from phantomdb.core.values.ordering import interval_key
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import check_collation
 from phantomdb.frontends.sql.definitions.nodes import (
@@ -50,6 +33,19 @@ from phantomdb.frontends.sql.definitions.nodes import (
 )
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.plugin.catalog import (
+    FLEXIBLE_FIELDS,
+    Catalog,
+    IndexColumn,
+    StoredExpression,
+    Table,
+    index_column_names,
+    name_for_relation,
+)
+from phantomdb.plugin.ddl import Change, IndexDefinition, columns_named, create_index
+from phantomdb.plugin.errors import FeatureNotSupported, QueryError, UndefinedColumn, UndefinedObject, WrongObjectType
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import Kind, Type, interval_key, read_interval
 
 _METHODS = {"btree", "hash", "gin", "gist", "brin", "spgist"}
 _OF_PARTS = {"gin", "gist"}
@@ -130,10 +126,10 @@ def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ..
     """The name of an index over fields, made of their paths; "": core chooses one."""
     if not any(part.path for part in parts):
         return ""
-    plain = names.index_columns(table, parts)
+    plain = index_column_names(table, parts)
     shown = ["_".join(map(str, part.path)) if part.path and table.is_flexible else "_".join([own, *map(str, part.path)])
              for part, own in zip(parts, plain, strict=True)]
-    return names.for_relation(catalog, table, shown, "idx")
+    return name_for_relation(catalog, table, shown, "idx")
 
 
 # -------------------------------------------------------------------- columns, fields and expressions

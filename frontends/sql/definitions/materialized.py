@@ -4,19 +4,15 @@ from __future__ import annotations
 from contextlib import suppress
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import tables_of
-from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.planning.rewrite import renumbered
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Clear, Fill, Work
 from phantomdb.frontends.sql.definitions.tables import bind_create_as
 from phantomdb.frontends.sql.definitions.views import view_definition, with_query_anew
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin.catalog import Catalog, Table, View, tables_of
+from phantomdb.plugin.ddl import Change
+from phantomdb.plugin.errors import DependentObjects, FeatureNotSupported
+from phantomdb.plugin.plans import Builder, plan, renumbered
 
 
 def bind_create_materialized(work: Work, node: Node) -> None:

@@ -2,11 +2,6 @@
 from __future__ import annotations
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import definition as d
-from phantomdb.core.catalog.enumerations import replace_type
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, UndefinedTable
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.domains import find_domain
 from phantomdb.frontends.sql.definitions.enumerations import find_any_type
@@ -14,6 +9,10 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.definitions import KINDS, move_function
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import TEMPORARY_SCHEMA
+from phantomdb.plugin.ddl import Change, replace_type
+from phantomdb.plugin.errors import FeatureNotSupported, UndefinedObject, UndefinedTable
 
 _MOVED = ("OBJECT_TABLE", "OBJECT_VIEW", "OBJECT_MATVIEW", "OBJECT_SEQUENCE")
 
@@ -35,7 +34,7 @@ def bind_set_schema(work: Work, node: Node) -> None:
     elif node["objectType"] not in _MOVED:
         raise FeatureNotSupported(f"{work.definition.tag} ... SET SCHEMA is not supported")
     elif (relation := find(work, QualifiedName.of(node["relation"]), "missing_ok" in node)) is not None:
-        work.add(lambda catalog: Change(d.move_relation(catalog, relation.id, schema)))
+        work.add(lambda catalog: Change(ddl.move_relation(catalog, relation.id, schema)))
 
 
 def bind_reindex(work: Work, node: Node) -> None:

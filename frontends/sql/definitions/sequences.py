@@ -5,13 +5,13 @@ from collections.abc import Iterable
 from typing import Any
 
 from phantomdb.core._ext.dataclass import dataclass, field
-from phantomdb.core.catalog import definition as d
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, SyntaxFailure
-from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.definitions.nodes import option_integer, options
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import Catalog
+from phantomdb.plugin.errors import FeatureNotSupported, InvalidParameterValue, SyntaxFailure
+from phantomdb.plugin.values import Kind, Type
 
 _NUMBERS = {"increment": "increment", "start": "start", "cache": "cache", "minvalue": "minimum", "maxvalue": "maximum"}
 
@@ -60,10 +60,10 @@ def sequence_options(items: Iterable[Node], *, of_sequence: bool = False, schema
 def altered(catalog: Catalog, sequence: int, chosen: SequenceOptions) -> Catalog:
     """Changes the named options of a sequence."""
     if chosen.type is not None:
-        catalog = d.with_sequence_type(catalog, sequence, chosen.type)
+        catalog = ddl.with_sequence_type(catalog, sequence, chosen.type)
     if not chosen.values:
         return catalog
     old = catalog.sequence(sequence)
     settings = {"start": old.start, "increment": old.increment, "minimum": old.minimum, "maximum": old.maximum,
                 "is_cyclic": old.is_cyclic, "cache": old.cache, **chosen.values}
-    return d.alter_sequence(catalog, sequence, d.SequenceDefinition("sequence", **settings))
+    return ddl.alter_sequence(catalog, sequence, ddl.SequenceDefinition("sequence", **settings))

@@ -17,34 +17,6 @@ from importlib import import_module
 from itertools import filterfalse, islice
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.catalog import constraints
-from phantomdb.core.catalog import definition as d
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import drop_relations, tables_of
-from phantomdb.core.catalog.functions import drop_composite, drop_with_rows, user_of_temporary
-from phantomdb.core.catalog.names import MAX_NAME_BYTES
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Sequence, Table, View
-from phantomdb.core.catalog.partitions.definition import emptied
-from phantomdb.core.catalog.partitions.tree import partition_of
-from phantomdb.core.catalog.system.extensions import EXTENSIONS
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
-    DependentObjects,
-    FeatureNotSupported,
-    SyntaxFailure,
-    UndefinedParameter,
-    UndefinedSchema,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.notices import Notice
-from phantomdb.core.query.result import Result
-from phantomdb.core.roles import Role
-from phantomdb.core.tables.row_triggers import fire_for_truncate
-from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.values import BIGINT
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.names import Names, require_populated
@@ -86,6 +58,34 @@ from phantomdb.frontends.sql.routines.definitions import (
 )
 from phantomdb.frontends.sql.routines.triggers import bind_create_trigger, drop_triggers
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of, part, text_of
+from phantomdb.plugin import ddl
+from phantomdb.plugin.access import Role
+from phantomdb.plugin.catalog import (
+    MAX_NAME_BYTES,
+    TEMPORARY_SCHEMA,
+    Catalog,
+    Sequence,
+    Table,
+    View,
+    partition_of,
+    tables_of,
+    user_of_temporary,
+)
+from phantomdb.plugin.ddl import Change, drop_composite, drop_relations, drop_with_rows, emptied
+from phantomdb.plugin.errors import (
+    DependentObjects,
+    FeatureNotSupported,
+    FieldMismatch,
+    SyntaxFailure,
+    UndefinedParameter,
+    UndefinedSchema,
+    WrongObjectType,
+)
+from phantomdb.plugin.plans import Builder, plan
+from phantomdb.plugin.postgres import EXTENSIONS
+from phantomdb.plugin.rows import RowTransaction, fire_for_truncate
+from phantomdb.plugin.sessions import Notice, Result
+from phantomdb.plugin.values import BIGINT
 
 _RELATIONS: dict[str, type[Table] | type[View] | type[Sequence]] = {
     "OBJECT_TABLE": Table, "OBJECT_VIEW": View, "OBJECT_SEQUENCE": Sequence, "OBJECT_MATVIEW": Table}
@@ -233,7 +233,7 @@ def _create_schema(work: Work, node: Node) -> None:
     if node.get("if_not_exists") and work.names.catalog.schema(database, name) is not None:
         work.notice(f'schema "{name}" already exists, skipping')
     else:
-        work.add(lambda catalog: d.create_schema(catalog, database, name))
+        work.add(lambda catalog: ddl.create_schema(catalog, database, name))
 
 
 def _create_extension(work: Work, node: Node) -> None:
@@ -261,7 +261,7 @@ def _create_database(work: Work, node: Node) -> None:
     if "if_not_exists" in chosen and work.names.catalog.database(name) is not None:
         work.notice(f'database "{name}" already exists, skipping')
     else:
-        work.add(lambda catalog: d.create_database(catalog, name))
+        work.add(lambda catalog: ddl.create_database(catalog, name))
 
 
 def _create_sequence(work: Work, node: Node) -> None:
@@ -271,8 +271,8 @@ def _create_sequence(work: Work, node: Node) -> None:
         raise SyntaxFailure("RESTART is for ALTER SEQUENCE")
     if (target := free_name(work, node["sequence"], node)) is not None:
         schema, name = target
-        work.add(lambda catalog: d.create_sequence(
-            catalog, schema, d.SequenceDefinition(name, **chosen.values), chosen.type or BIGINT,
+        work.add(lambda catalog: ddl.create_sequence(
+            catalog, schema, ddl.SequenceDefinition(name, **chosen.values), chosen.type or BIGINT,
             sequence_owner(work, catalog, chosen.owner or [])))
 
 
@@ -327,7 +327,7 @@ def _drop(work: Work, node: Node) -> None:
     if kind == "OBJECT_INDEX":
         for name in names:
             if (table := find_index(work, name, if_exists)) is not None:
-                work.add(partial(constraints.drop_index, table=table.id, name=name.name, cascade=cascade))
+                work.add(partial(ddl.drop_index, table=table.id, name=name.name, cascade=cascade))
         return
     ids = []
     for name in names:
@@ -357,7 +357,7 @@ def _drop_schema(work: Work, name: str, if_exists: bool, cascade: bool) -> None:
         for view in work.names.catalog.views(schema.id) if cascade else ():
             if view.partition is not None and work.names.catalog.table(view.partition.root).schema != schema.id:
                 partitions.drop_partition(work, view.id, cascade)
-        work.add(partial(d.drop_schema, schema=schema.id, cascade=cascade))
+        work.add(partial(ddl.drop_schema, schema=schema.id, cascade=cascade))
         for composite in work.names.catalog.composites(schema.id):           # what has the type in other schemas
             work.add(partial(drop_composite, composite=composite, cascade=True))
     elif if_exists:
@@ -377,7 +377,7 @@ def _drop_database(work: Work, node: Node) -> None:
     elif database.id == work.names.database.id:
         raise DependentObjects("cannot drop the currently open database")
     else:
-        work.add(partial(d.drop_database, database=database.id))
+        work.add(partial(ddl.drop_database, database=database.id))
 
 
 # -------------------------------------------------------------------- TRUNCATE

@@ -13,11 +13,11 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.dataclass import dataclass, field
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.plugin.catalog import Catalog
+from phantomdb.plugin.ddl import Change
+from phantomdb.plugin.plans import plan
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax.parse import Statement

@@ -10,40 +10,6 @@ import json
 from collections.abc import Callable
 
 from phantomdb.core._ext.dataclass import dataclass, field, replace
-from phantomdb.core.catalog import definition as d
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.composites import composite_of, obstacle_to_storing
-from phantomdb.core.catalog.constraints import (
-    CheckDefinition,
-    ConstraintDefinition,
-    IndexDefinition,
-    KeyDefinition,
-    add_constraint,
-    create_index,
-    set_index_state,
-)
-from phantomdb.core.catalog.objects import (
-    TEMPORARY_SCHEMA,
-    Column,
-    IndexState,
-    Schema,
-    StoredExpression,
-    Table,
-)
-from phantomdb.core.catalog.partitions.shown import as_table
-from phantomdb.core.catalog.work import Change, EndAtCommit
-from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    InvalidColumnReference,
-    InvalidDefinition,
-    InvalidParameterValue,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.rewrite import transform
-from phantomdb.core.tables.collections import compile_validator, validator_document
-from phantomdb.core.values import TEXT, Kind, Type, array, coercion
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -54,6 +20,41 @@ from phantomdb.frontends.sql.definitions.spreading import spread, take_clause
 from phantomdb.frontends.sql.definitions.steps import Fill, Work
 from phantomdb.frontends.sql.partitions.clauses import partitioned
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import (
+    TEMPORARY_SCHEMA,
+    Catalog,
+    Column,
+    IndexState,
+    Schema,
+    StoredExpression,
+    Table,
+    as_table,
+    composite_of,
+    obstacle_to_storing,
+)
+from phantomdb.plugin.ddl import (
+    Change,
+    CheckDefinition,
+    ConstraintDefinition,
+    EndAtCommit,
+    IndexDefinition,
+    KeyDefinition,
+    add_constraint,
+    create_index,
+    set_index_state,
+)
+from phantomdb.plugin.documents import compile_validator, validator_document
+from phantomdb.plugin.errors import (
+    FeatureNotSupported,
+    InvalidColumnReference,
+    InvalidDefinition,
+    InvalidParameterValue,
+    PhantomError,
+    WrongObjectType,
+)
+from phantomdb.plugin.plans import plan, transform
+from phantomdb.plugin.values import TEXT, Kind, Type, array, without_parameters
 
 # The options of INCLUDING, in the order of the parser's bits. COMPRESSION, STATISTICS and STORAGE have nothing to copy.
 _LIKE_OPTIONS = ("COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATED", "IDENTITY", "INDEXES")
@@ -63,7 +64,7 @@ _LIKE_OPTIONS = ("COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATE
 class _TableParts:
     """The definition of a table while it is put together."""
 
-    columns: list[d.ColumnDefinition] = field(default_factory=list)
+    columns: list[ddl.ColumnDefinition] = field(default_factory=list)
     constraints: list[ConstraintDefinition] = field(default_factory=list)
     indexes: list[IndexDefinition] = field(default_factory=list)
 
@@ -79,7 +80,7 @@ def bind_create_table(work: Work, node: Node, *, bind_partition: Callable[[Work,
     schema, name = target
     if work.statement.is_collection:
         validator = next(map(read_validator, settings), "")
-        work.add(spread(lambda catalog: d.create_table(catalog, schema, d.collection(name, validator)), hashed))
+        work.add(spread(lambda catalog: ddl.create_table(catalog, schema, ddl.collection(name, validator)), hashed))
         return
     pass_over(work, settings)
     elements = [part(item) for item in node.get("tableElts", ())]
@@ -167,7 +168,7 @@ def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list
     constraints += [element for kind, element in elements if kind == "Constraint"]
     definition.constraints += [bind_constraint(work, names, constraint, columns, (schema, name))
                                for constraint in constraints]
-    change = d.create_table(catalog, schema, d.TableDefinition(name, tuple(definition.columns),
+    change = ddl.create_table(catalog, schema, ddl.TableDefinition(name, tuple(definition.columns),
                                                                tuple(definition.constraints)))
     catalog = change.catalog
     for index in definition.indexes:
@@ -238,24 +239,25 @@ def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -
             index.ttl_s, tuple([numbers[number] for number in index.included]), index.method))
 
 
-def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers: dict[int, int]) -> d.ColumnDefinition:
+def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers: dict[int, int]
+                   ) -> ddl.ColumnDefinition:
     default = column.default if "DEFAULTS" in options else None
     generated = column.generated if "GENERATED" in options else None
     sequence = None
     if column.identity and column.sequence is not None and "IDENTITY" in options:
         of = catalog.sequence(column.sequence)
-        sequence = d.SequenceDefinition("", of.start, of.increment, of.minimum, of.maximum, of.is_cyclic, of.cache)
+        sequence = ddl.SequenceDefinition("", of.start, of.increment, of.minimum, of.maximum, of.is_cyclic, of.cache)
     elif column.sequence is not None and not column.identity and "DEFAULTS" in options:
         of = catalog.sequence(column.sequence)               # serial: the default is the same sequence
         default = StoredExpression(f"nextval('{of.name}')", _next_value(catalog, column.sequence))
-    return d.ColumnDefinition(
+    return ddl.ColumnDefinition(
         column.name, column.type, column.is_nullable, default,
         None if generated is None else _renumbered(generated, numbers), column.identity if sequence else "", sequence,
         column.comment if "COMMENTS" in options else "", column.domain, column.collation)
 
 
 def _next_value(catalog: Catalog, sequence: int) -> plan.Expression:
-    from phantomdb.core.plans.builder import Builder
+    from phantomdb.plugin.plans import Builder
     of = catalog.sequence(sequence)
     builder = Builder()
     return builder.call("nextval", [builder.literal(f"{catalog.schema_by_id(of.schema).name}.{of.name}")])
@@ -291,7 +293,7 @@ def bind_create_as(work: Work, node: Node) -> None:
     names = names_of(into.get("colNames", []))
     if len(names) > len(query.names):
         raise InvalidColumnReference("too many column names were specified", position=location_of(query_node))
-    columns = tuple(d.ColumnDefinition(shown, _kept_type(work.names.catalog, query.plan, column))
+    columns = tuple(ddl.ColumnDefinition(shown, _kept_type(work.names.catalog, query.plan, column))
                     for shown, column in zip([*names, *query.names[len(names):]], query.columns, strict=True))
 
     def insert(_catalog: Catalog, created: int) -> plan.Insert:
@@ -299,7 +301,7 @@ def bind_create_as(work: Work, node: Node) -> None:
                                                       for number, column in enumerate(query.columns, 1)))
 
     work.add(_ending(schema, into["onCommit"],
-                     lambda catalog: d.create_table(catalog, schema, d.TableDefinition(name, columns))))
+                     lambda catalog: ddl.create_table(catalog, schema, ddl.TableDefinition(name, columns))))
     if "skipData" in into:
         work.definition.tag = "CREATE TABLE AS"
     else:
@@ -316,4 +318,4 @@ def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
         node = node.input
     is_plain = isinstance(node, plan.Project) and any(
         item.column == column and isinstance(item.expression, plan.Column) for item in node.items)
-    return column.type if is_plain or column.type.kind is not Kind.DECIMAL else coercion.without_parameters(column.type)
+    return column.type if is_plain or column.type.kind is not Kind.DECIMAL else without_parameters(column.type)

@@ -6,22 +6,6 @@ from functools import partial
 from typing import Any, TypeVar
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import definition as d
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import tables_of
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table, View
-from phantomdb.core.catalog.views import is_updatable
-from phantomdb.core.catalog.work import Change, RebindView, RowWork
-from phantomdb.core.errors.statements import (
-    DependentObjects,
-    FeatureNotSupported,
-    InvalidColumnReference,
-    InvalidParameterValue,
-    QueryError,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.planning.rewrite import references, renumbered, transform, walk
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.from_clause import read_as_of
 from phantomdb.frontends.sql.binding.names import Names
@@ -30,8 +14,19 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, optio
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.tables import free_name
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Catalog, Table, View, is_updatable, tables_of
+from phantomdb.plugin.ddl import Change, RebindView, RowWork
+from phantomdb.plugin.errors import (
+    DependentObjects,
+    FeatureNotSupported,
+    InvalidColumnReference,
+    InvalidParameterValue,
+    QueryError,
+)
+from phantomdb.plugin.plans import Builder, plan, references, renumbered, transform, walk
 
-V = TypeVar("V", View, d.ViewDefinition)
+V = TypeVar("V", View, ddl.ViewDefinition)
 _NO_CHECK = "NO_CHECK_OPTION"
 _NO_QUERY = plan.Query(plan.Values((), ()), (), ())
 
@@ -44,7 +39,8 @@ def bind_create_view(work: Work, node: Node) -> None:
     start = next(stop for text, begin, stop in work.statement.tokens
                  if text.upper() == "AS" and begin > (name.position or 0))
     option = "" if node["withCheckOption"] == _NO_CHECK else node["withCheckOption"].partition("_")[0].lower()
-    chosen, stop = _with_options(d.ViewDefinition("", (), (), "", _NO_QUERY, (), option), node.get("options", ())), None
+    chosen = _with_options(ddl.ViewDefinition("", (), (), "", _NO_QUERY, (), option), node.get("options", ()))
+    stop = None
     if node["withCheckOption"] != _NO_CHECK:
         stop = next(begin for text, begin, _ in reversed(work.statement.tokens) if text.upper() == "WITH")
     text = work.statement.between(start, stop)
@@ -65,7 +61,7 @@ def bind_create_view(work: Work, node: Node) -> None:
     schema, _ = begin
 
     def apply(catalog: Catalog) -> Change:
-        return with_views_over(queries.names, d.create_view(catalog, schema, definition, "replace" in node))
+        return with_views_over(queries.names, ddl.create_view(catalog, schema, definition, "replace" in node))
 
     work.add(apply)
 
@@ -87,7 +83,7 @@ def _with_options(definition: V, items: Iterable[Node], *, are_reset: bool = Fal
     return definition
 
 
-def _require_updatable(view: View | d.ViewDefinition, position: int | None = None) -> None:
+def _require_updatable(view: View | ddl.ViewDefinition, position: int | None = None) -> None:
     if view.check_option and not is_updatable(view.query):
         raise FeatureNotSupported("WITH CHECK OPTION is supported only on automatically updatable views",
                                   position=position)
@@ -110,13 +106,13 @@ def alter_view_options(work: Work, view: View, commands: list[Node]) -> None:
         else:
             changed = catalog.with_object(replace(after, query=_read_as(after.query, is_invokers=after.is_invoker)))
         return with_views_over(work.names, Change(changed, tuple([
-            RebindView(over.id) for over in d.views_over(changed, view.id)])))
+            RebindView(over.id) for over in ddl.views_over(changed, view.id)])))
 
     work.add(apply)
 
 
 def view_definition(queries: BaseQueryBinder, name: str, columns: list[str], node: Node, text: str, *,
-                    is_invoker: bool = False) -> d.ViewDefinition:
+                    is_invoker: bool = False) -> ddl.ViewDefinition:
     """InvalidColumnReference, and all errors of queries."""
     names = queries.names
     used, names.used, names.keeps_views = names.used, set(), is_invoker
@@ -133,7 +129,7 @@ def view_definition(queries: BaseQueryBinder, name: str, columns: list[str], nod
                    for part in walk(query) if isinstance(part, plan.ViewScan)]) if is_invoker else ()
     if is_invoker:
         query = transform(_read_as(query, is_invokers=True), partial(_view_inlined, queries))
-    return d.ViewDefinition(name, shown, tuple(column.type for column in query.columns), text,
+    return ddl.ViewDefinition(name, shown, tuple(column.type for column in query.columns), text,
                             plan.Query(query.plan, shown, query.columns), views, is_invoker=is_invoker, reads=reads)
 
 
@@ -165,7 +161,7 @@ def with_views_over(names: Names, change: Change) -> Change:
 
 def _rebound(names: Names, catalog: Catalog, view: View) -> Catalog:
     try:
-        return d.create_view(catalog, view.schema, _bound_again(names, catalog, view), or_replace=True).catalog
+        return ddl.create_view(catalog, view.schema, _bound_again(names, catalog, view), or_replace=True).catalog
     except QueryError as error:
         raise DependentObjects(f'view "{view.name}", which uses it, would no longer fit: {error}') from error
 
@@ -184,7 +180,7 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
         view, query=definition.query, depends_on=tuple(sorted(tables_of(definition.query) | set(definition.views))))))
 
 
-def _bound_again(names: Names, catalog: Catalog, view: View) -> d.ViewDefinition:
+def _bound_again(names: Names, catalog: Catalog, view: View) -> ddl.ViewDefinition:
     """The names in its text are looked up in its own schema first."""
     own, statement = catalog.schema_by_id(view.schema).name, Statement(view.text)
     queries = QueryBinder(Builder(), Names(catalog, names.database.name, [own, *names.search_path]), statement.as_of)

@@ -21,15 +21,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from phantomdb.core import context
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue
-from phantomdb.core.plans import plan
-from phantomdb.core.query.explain.trees import ExplainedNode, Operators, Tree, groups_of, of_rows
-from phantomdb.core.query.query_executor import Profile
-from phantomdb.core.query.result import Result, result_of
-from phantomdb.core.values import JSON, TEXT
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters, parameter_values
@@ -37,6 +29,11 @@ from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.settings import is_true, options_of
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of
 from phantomdb.frontends.sql.utility.prepared import prepared_call
+from phantomdb.plugin.catalog import Table
+from phantomdb.plugin.errors import FeatureNotSupported, InvalidParameterValue
+from phantomdb.plugin.plans import ExplainedNode, Operators, Profile, Tree, groups_of, of_rows, plan
+from phantomdb.plugin.sessions import Result, context, result_of
+from phantomdb.plugin.values import JSON, TEXT
 
 _SWITCHES = ("analyze", "verbose", "costs", "settings", "buffers", "wal", "timing", "summary", "memory")
 _EXECUTORS = {True: "rows", False: "vector (DuckDB over Arrow)"}

@@ -2,18 +2,16 @@
 from __future__ import annotations
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog.objects import Bound, Partitioning, StoredExpression, Table
-from phantomdb.core.catalog.partitions import bounds
-from phantomdb.core.catalog.partitions.definition import in_step, require_key
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import DatatypeMismatch, InvalidDefinition, InvalidObjectDefinition
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import check_collation
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.plugin.catalog import DEFAULT_BOUND, MAXVALUE, MINVALUE, Bound, Partitioning, StoredExpression, Table
+from phantomdb.plugin.ddl import Change, in_step, require_key
+from phantomdb.plugin.errors import DatatypeMismatch, InvalidDefinition, InvalidObjectDefinition
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import Type
 
 
 def partitioned(work: Work, node: Node, change: Change) -> Change:
@@ -46,7 +44,7 @@ def bind_bound(work: Work, partitioning: Partitioning, node: Node) -> Bound:
     if node.get("is_default"):
         if strategy == "hash":
             raise InvalidDefinition("a hash-partitioned table may not have a default partition")
-        return bounds.DEFAULT
+        return DEFAULT_BOUND
     if node["strategy"] != strategy[0]:
         raise InvalidDefinition(f"invalid bound specification for a {strategy} partition", position=position)
     if strategy == "hash":
@@ -72,7 +70,7 @@ def _point(work: Work, nodes: list[Node], types: list[Type], word: str) -> tuple
     point: list[plan.Expression | str] = []
     for node, type_ in zip(nodes, types, strict=True):
         name = ".".join(names_of(node.get("ColumnRef", {}).get("fields", []))).upper()
-        value = name if name in (bounds.MINVALUE, bounds.MAXVALUE) else _value(work, node, type_)
+        value = name if name in (MINVALUE, MAXVALUE) else _value(work, node, type_)
         if isinstance(value, plan.Literal) and value.value is None:
             raise InvalidObjectDefinition("cannot specify NULL in range bound")
         if point and isinstance(point[-1], str) and value != point[-1]:

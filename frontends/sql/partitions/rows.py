@@ -4,27 +4,30 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.catalog.catalog import Catalog, Relation
-from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.catalog.partitions import bounds, tree
-from phantomdb.core.catalog.system.oids import id_of, oid
-from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported
-from phantomdb.core.files.values import Batch
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.evaluate import Evaluator, compile_expression
-from phantomdb.core.plans.facts import facts
-from phantomdb.core.query.planning.rewrite import transform
-from phantomdb.core.values import OID, Type, Value
+from phantomdb.plugin.catalog import (
+    Catalog,
+    Relation,
+    Table,
+    View,
+    descendants,
+    partition_condition,
+    partitioning_of,
+    root_of,
+)
+from phantomdb.plugin.errors import CheckViolation, FeatureNotSupported
+from phantomdb.plugin.files import Batch
+from phantomdb.plugin.plans import EvaluationContext, Evaluator, compile_expression, facts, plan, transform
+from phantomdb.plugin.postgres import id_of, oid
+from phantomdb.plugin.values import OID, Type, Value
 
 
 def table_oid(catalog: Catalog, number: int, columns: Sequence[plan.Expression]) -> plan.Expression:
     """The column `tableoid` of a table or partition. `columns`: all its stored ones."""
-    leaves = [below for below in tree.descendants(catalog, number) if tree.partitioning_of(catalog, below) is None]
+    leaves = [below for below in descendants(catalog, number) if partitioning_of(catalog, below) is None]
     if not leaves:
         return plan.Literal(OID, oid(number))
-    branches = tuple([(bounds.condition_of(catalog, leaf), plan.Literal(OID, oid(leaf))) for leaf in leaves])
-    by_id = dict(zip([column.id for column in tree.root_of(catalog, number).columns], columns, strict=True))
+    branches = tuple([(partition_condition(catalog, leaf), plan.Literal(OID, oid(leaf))) for leaf in leaves])
+    by_id = dict(zip([column.id for column in root_of(catalog, number).columns], columns, strict=True))
     return transform(plan.Case(OID, branches, plan.Literal(OID, None)),
                      lambda part: by_id[part.id] if isinstance(part, plan.Column) else part)
 
@@ -44,7 +47,7 @@ def partition_holding(catalog: Catalog, root: Table, row: Sequence[Value]) -> Re
 def checked(catalog: Catalog, view: View, root: Table, types: Mapping[str, Type], batches: Iterator[Batch]
             ) -> Iterator[Batch]:
     """The batches of a COPY into a partition; `types`: of their columns. CheckViolation: a row is not one of it."""
-    condition = bounds.condition_of(catalog, view.id)
+    condition = partition_condition(catalog, view.id)
     positions = {column.id: position for position, name in enumerate(types)
                  if (column := root.column(name) or root.column(name.lower())) is not None}
     if not facts(condition).columns <= positions.keys():

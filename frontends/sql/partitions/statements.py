@@ -10,20 +10,6 @@ from contextlib import suppress
 from functools import partial
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.constraints import require_same_life
-from phantomdb.core.catalog.objects import ROW_ID, Partitioning, StoredExpression, Table
-from phantomdb.core.catalog.partitions import definition as partitions
-from phantomdb.core.catalog.partitions import tree
-from phantomdb.core.catalog.system import objects
-from phantomdb.core.catalog.work import Change, TransferRows
-from phantomdb.core.errors.statements import (
-    DependentObjects,
-    FeatureNotSupported,
-    InvalidObjectDefinition,
-    UndefinedTable,
-    WrongObjectType,
-)
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.expressions import plan_column
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of
@@ -32,6 +18,26 @@ from phantomdb.frontends.sql.definitions.tables import with_constraints
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.partitions.clauses import bind_bound, partitioned
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, part
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import (
+    ROW_ID,
+    Catalog,
+    Partitioning,
+    StoredExpression,
+    Table,
+    partition_of,
+    partitioning_of,
+    root_of,
+)
+from phantomdb.plugin.ddl import Change, TransferRows, require_same_life
+from phantomdb.plugin.errors import (
+    DependentObjects,
+    FeatureNotSupported,
+    InvalidObjectDefinition,
+    UndefinedTable,
+    WrongObjectType,
+)
+from phantomdb.plugin.postgres import IndexEntry, directory
 
 Apply = Callable[[Catalog], Change]
 
@@ -42,7 +48,7 @@ def _with_views(work: Work, apply: Apply) -> None:
 
 
 def _partitioning(catalog: Catalog, number: int) -> Partitioning:
-    if (partitioning := tree.partitioning_of(catalog, number)) is None:
+    if (partitioning := partitioning_of(catalog, number)) is None:
         raise InvalidObjectDefinition(f'"{catalog.relation(number).name}" is not partitioned')
     return partitioning
 
@@ -64,7 +70,7 @@ def _with_hash(catalog: Catalog, number: int) -> Catalog:
 
 def _attached(work: Work, catalog: Catalog, parent: int, table: int, bound: Node) -> Change:
     catalog = _with_hash(_with_hash(catalog, parent), table)
-    return partitions.attach(catalog, parent, table, bind_bound(work, _partitioning(catalog, parent), bound))
+    return ddl.attach(catalog, parent, table, bind_bound(work, _partitioning(catalog, parent), bound))
 
 
 def bind_create_partition(work: Work, node: Node, schema: int, name: str) -> None:
@@ -73,7 +79,7 @@ def bind_create_partition(work: Work, node: Node, schema: int, name: str) -> Non
 
     def apply(catalog: Catalog) -> Change:
         _partitioning(_with_hash(catalog, parent), parent)
-        root = tree.root_of(catalog, parent)
+        root = root_of(catalog, parent)
         require_same_life(catalog, replace(root, schema=schema), root)
         not_null = set()
         for column in (element for kind, element in elements if kind == "ColumnDef"):
@@ -104,20 +110,20 @@ def bind_partition_command(work: Work, node: Node, command: Node) -> None:
                                           f'"{parent.index.name}"')
         return
     above, number = _relation(work, node["relation"]), _relation(work, body["name"])
-    name, partition = body["name"]["relname"], tree.partition_of(work.names.catalog, number)
+    name, partition = body["name"]["relname"], partition_of(work.names.catalog, number)
     _partitioning(_with_hash(work.names.catalog, above), above)
     if command["subtype"] != "AT_AttachPartition":
         if partition is None or partition.parent != above:
             raise UndefinedTable(f'relation "{name}" is not a partition of relation "{node["relation"]["relname"]}"')
-        _with_views(work, partial(partitions.detach, number=number))
+        _with_views(work, partial(ddl.detach, number=number))
     elif partition is not None:
         raise WrongObjectType(f'"{name}" is already a partition', table=name)
     else:
         _with_views(work, partial(_attached, work, parent=above, table=number, bound=body["bound"]))
 
 
-def _index(names: Names, name: QualifiedName) -> objects.IndexEntry:
-    entries = objects.directory(names.catalog, names.database.name).indexes.values()
+def _index(names: Names, name: QualifiedName) -> IndexEntry:
+    entries = directory(names.catalog, names.database.name).indexes.values()
     found = (entry for schema in names.path(name.schema) for entry in entries
              if entry.index.name == name.name and entry.table.schema == schema)
     if (entry := next(found, None)) is None:
@@ -126,7 +132,7 @@ def _index(names: Names, name: QualifiedName) -> objects.IndexEntry:
 
 
 def drop_partition(work: Work, number: int, cascade: bool) -> None:
-    _with_views(work, partial(partitions.drop, number=number, cascade=cascade))
+    _with_views(work, partial(ddl.drop_partition, number=number, cascade=cascade))
 
 
 # -------------------------------------------------------------------- statements that are written for tables
@@ -155,7 +161,7 @@ def _named_partition(names: Names, kind: str, node: Node) -> int | None:
                 index = _index(names, QualifiedName(*path[-2:])).index
         return None if index is None else index.partition
     relation = names.catalog.find(names.path(path[-2]), path[-1])
-    return relation.id if relation and tree.partition_of(names.catalog, relation.id) else None
+    return relation.id if relation and partition_of(names.catalog, relation.id) else None
 
 
 def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
@@ -164,9 +170,9 @@ def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
     if (number := _named_partition(work.names, kind, node)) is None:
         bind(work, node)
         return
-    work.names = work.queries.names = work.names_in(partitions.with_table_for(work.names.catalog, number))
+    work.names = work.queries.names = work.names_in(ddl.with_table_for(work.names.catalog, number))
     bind(work, node)
-    work.definition.steps = [ChangeCatalog(partial(partitions.altered, number=number, apply=step.apply))
+    work.definition.steps = [ChangeCatalog(partial(ddl.altered, number=number, apply=step.apply))
                              if isinstance(step, ChangeCatalog) else step for step in work.definition.steps]
 
 
@@ -174,13 +180,13 @@ def in_step(before: Catalog, change: Change) -> Change:
     """After any step: a partitioned table that it has altered passes that on to its partitions."""
     for number in list(change.catalog.objects.differences(before.objects)):
         old, new = before.get(number), change.catalog.get(number)
-        if new is None and (partition := tree.partition_of(before, number)) and change.catalog.get(partition.root) and (
+        if new is None and (partition := partition_of(before, number)) and change.catalog.get(partition.root) and (
                 not any(isinstance(item, TransferRows) for item in change.work)):
             raise DependentObjects(f'this would drop the partition "{before.relation(number).name}" without its rows; '
                                    "drop the partition, or the column that is concerned, first")
         if isinstance(old, Table) and isinstance(new, Table) and new.partitioning is not None and (
-                partitions.declarations_of(old) != partitions.declarations_of(new)):
-            partitions.require_same_types(old, new)
-            after = partitions.in_step(change.catalog, number)
+                ddl.declarations_of(old) != ddl.declarations_of(new)):
+            ddl.require_same_types(old, new)
+            after = ddl.in_step(change.catalog, number)
             change = change._replace(catalog=after.catalog, work=(*change.work, *after.work))
     return change

@@ -2,17 +2,16 @@
 always runs the function's newest body (core/functions/routines.py)."""
 from __future__ import annotations
 
-from phantomdb.core.catalog.objects import Function
-from phantomdb.core.catalog.signatures import leading_arguments
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction, WrongObjectType
-from phantomdb.core.plans import plan
-from phantomdb.core.values import row
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import joined_call
 from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin.catalog import Function, leading_arguments
+from phantomdb.plugin.errors import FeatureNotSupported, UndefinedFunction, WrongObjectType
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import row
 
 _OF_AGGREGATES = ("agg_star", "agg_distinct", "agg_order", "agg_filter", "agg_within_group", "over")
 

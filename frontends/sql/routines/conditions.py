@@ -1,7 +1,7 @@
 """The names of errors in RAISE and EXCEPTION WHEN, from PostgreSQL's manual, appendix A."""
 from __future__ import annotations
 
-from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.plugin.errors import UndefinedObject
 
 _SQLSTATES = {item[6:]: item[:5] for item in """
     03000=sql_statement_not_yet_complete 08000=connection_exception 08003=connection_does_not_exist

@@ -6,27 +6,6 @@ from contextlib import suppress
 from functools import partial
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog import names as catalog_names
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.functions import drop_function
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, FunctionParameter
-from phantomdb.core.catalog.signatures import Signature, current_type, signature_of
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
-    AmbiguousFunction,
-    DuplicateFunction,
-    FeatureNotSupported,
-    InvalidFunctionDefinition,
-    QueryError,
-    SyntaxFailure,
-    UndefinedFunction,
-    UndefinedObject,
-    UndefinedTable,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import BIGINT, REGCLASS, TEXT, VOID, Type
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
@@ -41,6 +20,31 @@ from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, names_of, split
+from phantomdb.plugin.catalog import (
+    TEMPORARY_SCHEMA,
+    Catalog,
+    Function,
+    FunctionParameter,
+    Signature,
+    checked_name,
+    current_type,
+    signature_of,
+)
+from phantomdb.plugin.ddl import Change, drop_function
+from phantomdb.plugin.errors import (
+    AmbiguousFunction,
+    DuplicateFunction,
+    FeatureNotSupported,
+    InvalidFunctionDefinition,
+    QueryError,
+    SyntaxFailure,
+    UndefinedFunction,
+    UndefinedObject,
+    UndefinedTable,
+    WrongObjectType,
+)
+from phantomdb.plugin.plans import Builder, plan
+from phantomdb.plugin.values import BIGINT, REGCLASS, TEXT, VOID, Type
 
 KINDS = {"OBJECT_FUNCTION": "function", "OBJECT_PROCEDURE": "procedure", "OBJECT_ROUTINE": ""}
 _NO_EFFECT = {"parallel", "cost", "rows", "leakproof", "support", "window"}
@@ -63,7 +67,7 @@ def bind_create_function(work: Work, node: Node) -> None:
     if language not in ("sql", "plpgsql"):
         raise FeatureNotSupported(f"functions in LANGUAGE {language} are not supported; use sql or plpgsql")
     schema = temporary_schema(work) if name.schema == TEMPORARY_SCHEMA else work.names.creation_schema(name.schema).id
-    function = Function(0, schema, catalog_names.checked(name.name), (), VOID,
+    function = Function(0, schema, checked_name(name.name), (), VOID,
                         _body(work, node, named), is_procedure="is_procedure" in node, language=language)
     function = _with_result(work.names, _with_parameters(work, function, node), node.get("returnType"))
     function = _with_options(work, function, [item for item in options if item["defname"] not in ("as", "language")])
@@ -266,7 +270,7 @@ def move_function(work: Work, body: Node, kind: str, *, name: str | None = None,
     function = existing_function(work, body["ObjectWithArgs"], kind)
     if schema is not None and work.names.catalog.schema_by_id(function.schema).name == TEMPORARY_SCHEMA:
         raise FeatureNotSupported("cannot move objects into or out of temporary schemas")
-    moved = replace(function, name=catalog_names.checked(name or function.name), schema=schema or function.schema)
+    moved = replace(function, name=checked_name(name or function.name), schema=schema or function.schema)
     work.add(lambda catalog: Change(catalog.with_object(moved)))
 
 

@@ -8,9 +8,9 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.catalog.objects import VALUE_ID, Domain
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.plugin.catalog import VALUE_ID, Domain
+from phantomdb.plugin.errors import (
     CheckViolation,
     DatatypeMismatch,
     NotInThatState,
@@ -20,13 +20,23 @@ from phantomdb.core.errors.statements import (
     QueryError,
     UndefinedColumn,
 )
-from phantomdb.core.plans.evaluate import Evaluator, compile_expression
-from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
-from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.values import BOOL, TEXT, VOID, Composite, Type, array
-from phantomdb.core.values.casts import caster, fields_of, output_text, record_of
-from phantomdb.core.values.coercion import Context, can_cast
-from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.plugin.fast import Attempt, NeedsSession
+from phantomdb.plugin.plans import EvaluationContext, Evaluator, compile_expression
+from phantomdb.plugin.rows import RowTransaction
+from phantomdb.plugin.values import (
+    BOOL,
+    TEXT,
+    VOID,
+    CastContext,
+    Composite,
+    Type,
+    array,
+    can_cast,
+    caster,
+    fields_of,
+    output_text,
+    record_of,
+)
 
 MAX_TURNS = 1_000_000                    # iterations of all loops in a call
 FOUND = 0                                # the slot of that variable
@@ -233,7 +243,7 @@ def _converter(source: Type, target: Type) -> Callable[[Any], Any]:
         missing = (None,) * (len(other.types) - len(own.types))
         return lambda row: (*[sql_value(converted(held_value(value, one), one, two), two)
                               for value, one, two in zip(row, own.types, other.types, strict=False)], *missing)
-    if own is None and other is None and can_cast(source, target, Context.ASSIGNMENT):
+    if own is None and other is None and can_cast(source, target, CastContext.ASSIGNMENT):
         return caster(source, target)
     read = caster(TEXT, target)
     return lambda value: held_value(read(output_text(sql_value(value, source), source)), target)

@@ -16,20 +16,27 @@ from functools import lru_cache, partial
 from typing import Any, TypeVar
 
 from phantomdb.core._ext.dataclass import replace
-from phantomdb.core.catalog.objects import Function
-from phantomdb.core.catalog.signatures import Signature, leading_arguments, signature_of
-from phantomdb.core.errors.statements import InvalidFunctionDefinition, QueryError, UndefinedParameter
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, VOLATILE, WRITES, facts
-from phantomdb.core.query.planning.rewrite import outputs, references, transform, walk
-from phantomdb.core.values import BOOL, VOID, Type
-from phantomdb.core.values.coercion import Context, can_cast
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.syntax.parse import Statement, split
+from phantomdb.plugin.catalog import Function, Signature, leading_arguments, signature_of
+from phantomdb.plugin.errors import InvalidFunctionDefinition, QueryError, UndefinedParameter
+from phantomdb.plugin.plans import (
+    CONTEXT,
+    SUBQUERY,
+    VOLATILE,
+    WRITES,
+    facts,
+    outputs,
+    plan,
+    references,
+    transform,
+    walk,
+)
+from phantomdb.plugin.values import BOOL, VOID, CastContext, Type, can_cast
 
 T = TypeVar("T")
 MAX_NESTING = 16                         # of inlined functions in each other
@@ -85,9 +92,9 @@ def result_types(function: Function, signature: Signature, types: Sequence[Type 
     theirs; None for a constant without one. InvalidFunctionDefinition: they do not fit."""
     result = signature.result
     is_whole = result.composite is None or (len(types) == 1 and types[0] is not None and not function.is_procedure
-                                            and can_cast(types[0], result, Context.IMPLICIT))
+                                            and can_cast(types[0], result, CastContext.IMPLICIT))
     wanted = (result,) if is_whole or result.composite is None else result.composite.types
-    if len(types) != len(wanted) or not all(type_ is None or can_cast(type_, target, Context.ASSIGNMENT)
+    if len(types) != len(wanted) or not all(type_ is None or can_cast(type_, target, CastContext.ASSIGNMENT)
                                             for type_, target in zip(types, wanted, strict=True)):
         raise InvalidFunctionDefinition(
             f"return type mismatch in function declared to return {result}",

@@ -6,23 +6,19 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
-from phantomdb.core.catalog.signatures import Signature, signature_of
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Function, Signature, signature_of
+from phantomdb.plugin.errors import (
     AmbiguousFunction,
     DatatypeMismatch,
     SyntaxFailure,
     UndefinedFunction,
     UndefinedObject,
 )
-from phantomdb.core.functions.registry import resolve
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import is_untyped
-from phantomdb.core.values import REGCLASS, Kind, Type
-from phantomdb.core.values.coercion import Context, can_cast, category, is_preferred, same_shape
-from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.plugin.plans import is_untyped, plan, resolve
+from phantomdb.plugin.values import REGCLASS, CastContext, Kind, Type, can_cast, category, is_preferred, same_shape
 
 
 class Invocation(NamedTuple):
@@ -122,7 +118,7 @@ def _fits(binder: BaseExpressionBinder, value: plan.Expression, type_: Type) -> 
         return True
     if type_ == REGCLASS and value.type.kind in (Kind.INT, Kind.TEXT):
         return True
-    return is_untyped(value) or value.type.kind is Kind.ANY or can_cast(value.type, type_, Context.IMPLICIT)
+    return is_untyped(value) or value.type.kind is Kind.ANY or can_cast(value.type, type_, CastContext.IMPLICIT)
 
 
 def _is_list(value: plan.Expression) -> bool:
@@ -168,7 +164,7 @@ def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_
     known = {value.type for value in values if not is_untyped(value)}
     if len(candidates) > 1 and unknown and len(known) == 1:      # the others are taken to have that type, too
         fitting = [item for item in candidates
-                   if all(can_cast(next(iter(known)), item.types[index], Context.IMPLICIT) for index in unknown)]
+                   if all(can_cast(next(iter(known)), item.types[index], CastContext.IMPLICIT) for index in unknown)]
         return fitting if len(fitting) == 1 else candidates
     return candidates
 

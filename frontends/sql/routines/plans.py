@@ -9,10 +9,9 @@ from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.routines.inlining import inlined
 
 if TYPE_CHECKING:
-    from phantomdb.core.access.rights import Rights
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.plans import plan
-    from phantomdb.core.plans.builder import Builder
+    from phantomdb.plugin.access import Rights
+    from phantomdb.plugin.catalog import Catalog
+    from phantomdb.plugin.plans import Builder, plan
 
 
 def with_bodies(node: plan.Node, builder: Builder, catalog: Catalog, database: str, search_path: Sequence[str],

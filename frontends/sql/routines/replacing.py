@@ -9,14 +9,6 @@ from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.dataclass import fields, is_dataclass, replace
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import views_over
-from phantomdb.core.catalog.functions import calls
-from phantomdb.core.catalog.objects import Domain, Function, IndexState, StoredExpression, Table, Trigger, View
-from phantomdb.core.catalog.work import BuildIndex, Change, DropRange, RebindView, RowWork
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -25,6 +17,21 @@ from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.routines.inlining import inlined
+from phantomdb.plugin.catalog import (
+    Catalog,
+    Domain,
+    Function,
+    IndexState,
+    StoredExpression,
+    Table,
+    Trigger,
+    View,
+    calls_function,
+)
+from phantomdb.plugin.ddl import BuildIndex, Change, DropRange, RebindView, RowWork, views_over
+from phantomdb.plugin.errors import QueryError
+from phantomdb.plugin.plans import Builder
+from phantomdb.plugin.values import Type
 
 
 def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:
@@ -83,7 +90,7 @@ def _with_indexes(catalog: Catalog, before: Table, after: Table, builds: list[Ro
     """An index whose entries would be others now gets a new id, and is built under it."""
     indexes = []
     for old, index in zip(before.indexes, after.indexes, strict=True):
-        if index != old or calls(index, function):
+        if index != old or calls_function(index, function):
             index = replace(index, id=catalog.new_id(), state=IndexState.WRITE_ONLY)
             builds += [DropRange(old.id), BuildIndex(after.id, index.id)]
         indexes.append(index)

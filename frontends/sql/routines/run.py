@@ -8,22 +8,6 @@ from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from typing import Any, NamedTuple
 
-from phantomdb.core.catalog.catalog import Catalog, Relation
-from phantomdb.core.catalog.objects import Function, Table, Trigger
-from phantomdb.core.catalog.signatures import Signature, signature_of
-from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.errors.statements import (
-    DatatypeMismatch,
-    InvalidFunctionDefinition,
-    NoReturn,
-    QueryError,
-    StatementTooComplex,
-    UndefinedFunction,
-)
-from phantomdb.core.query.fast.attempts import Attempt
-from phantomdb.core.query.result import Result
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import BOOL, INT, OID, TEXT, VOID, Type, array, composed
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -40,6 +24,20 @@ from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.routines.statements import RETURN, Compiler, Jump, Returns, Run, outputs_of
 from phantomdb.frontends.sql.settings import overridden
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, split
+from phantomdb.plugin.catalog import Catalog, Function, Relation, Signature, Table, Trigger, signature_of
+from phantomdb.plugin.errors import (
+    DatatypeMismatch,
+    InvalidFunctionDefinition,
+    NoReturn,
+    QueryError,
+    StatementTooComplex,
+    UndefinedFunction,
+)
+from phantomdb.plugin.fast import Attempt
+from phantomdb.plugin.frontend import Bounded
+from phantomdb.plugin.postgres import oid
+from phantomdb.plugin.sessions import Result
+from phantomdb.plugin.values import BOOL, INT, OID, TEXT, VOID, Type, array, composed
 
 CACHED_PROGRAMS = 1000
 _OF_TRIGGERS = {"tg_op": TEXT, "tg_name": TEXT, "tg_when": TEXT, "tg_level": TEXT, "tg_relid": OID,

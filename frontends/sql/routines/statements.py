@@ -13,21 +13,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from phantomdb.core.errors.statements import (
-    CaseNotFound,
-    ConstantAssigned,
-    DatatypeMismatch,
-    FeatureNotSupported,
-    InvalidParameterValue,
-    NoDataFound,
-    NullValueNotAllowed,
-    SyntaxFailure,
-    TooManyRows,
-    UndefinedObject,
-)
-from phantomdb.core.query.result import Result
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import INT, TEXT, Type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines import exceptions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
@@ -52,6 +37,21 @@ from phantomdb.frontends.sql.routines.frame import (
 )
 from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, split_assignment
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of, part, split
+from phantomdb.plugin.errors import (
+    CaseNotFound,
+    ConstantAssigned,
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidParameterValue,
+    NoDataFound,
+    NullValueNotAllowed,
+    SyntaxFailure,
+    TooManyRows,
+    UndefinedObject,
+)
+from phantomdb.plugin.frontend import Bounded
+from phantomdb.plugin.sessions import Result
+from phantomdb.plugin.values import INT, TEXT, Type
 
 DYNAMIC_TEXTS = 16                       # of one EXECUTE, whose plans are kept
 

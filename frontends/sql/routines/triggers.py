@@ -3,23 +3,17 @@ from __future__ import annotations
 
 from functools import partial
 
-from phantomdb.core.catalog import triggers
-from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    InvalidObjectDefinition,
-    UndefinedFunction,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.values import TEXT
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import OLD, OPERATION, StoredExpression, Table, Trigger, columns_of
+from phantomdb.plugin.errors import FeatureNotSupported, InvalidObjectDefinition, UndefinedFunction, WrongObjectType
+from phantomdb.plugin.plans import plan
+from phantomdb.plugin.values import TEXT
 
 _INSERT, _DELETE, _UPDATE, _TRUNCATE, _BEFORE = 4, 8, 16, 32, 2
 
@@ -52,7 +46,7 @@ def bind_create_trigger(work: Work, node: Node) -> None:
         on_delete=bool(events & _DELETE), is_after=timing == 0, is_block=True, for_statement=for_statement,
         columns=tuple([column_of(table, name).id for name in names_of(node.get("columns", []))]),
         arguments=tuple(names_of(node.get("args", []))), on_truncate=bool(events & _TRUNCATE))
-    work.add(lambda catalog: triggers.create_trigger(catalog, table.id, trigger, "replace" in node))
+    work.add(lambda catalog: ddl.create_trigger(catalog, table.id, trigger, "replace" in node))
 
 
 def _condition(work: Work, table: Table, node: Node, for_statement: bool) -> StoredExpression:
@@ -77,4 +71,4 @@ def drop_triggers(work: Work, paths: list[list[str]], if_exists: bool) -> None:
             work.notice(f'trigger "{name}" for relation "{table}" does not exist, skipping')
             continue
         number = work.names.table(table, ".".join(schema)).id
-        work.add(partial(triggers.drop_trigger, table=number, name=name))
+        work.add(partial(ddl.drop_trigger, table=number, name=name))

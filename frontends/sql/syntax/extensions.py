@@ -20,8 +20,8 @@ from bisect import bisect_right
 from collections.abc import Container
 
 from phantomdb.core._ext.dataclass import dataclass, field
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.errors.statements import SyntaxFailure, UndefinedParameter
+from phantomdb.plugin.errors import SyntaxFailure, UndefinedParameter
+from phantomdb.plugin.text import sql_text
 
 MAX_PARAMETERS = 65_535
 # Marks placeholders in names and texts for the parser; statements that have such may not contain it.

@@ -4,7 +4,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from phantomdb.core import context
+from phantomdb.plugin.sessions import context
 
 # For a text that cannot be parsed: a pattern in it, and what to write in PostgreSQL's SQL.
 _SYNTAX = (

@@ -18,18 +18,17 @@ from functools import cached_property
 from typing import Any
 
 from phantomdb.core._ext.dataclass import dataclass, replace
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core._ext.text.deep_calls import call_on_stack
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.syntax import long_sums
+from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
+from phantomdb.frontends.sql.syntax.hints import instead
+from phantomdb.plugin.errors import (
     CharacterNotInRepertoire,
     QueryError,
     StatementTooComplex,
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.frontends.sql.syntax import long_sums
-from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
-from phantomdb.frontends.sql.syntax.hints import instead
+from phantomdb.plugin.text import call_on_stack, sql_text
 
 Node = dict[str, Any]
 

@@ -18,8 +18,14 @@ from contextlib import nullcontext
 from contextvars import ContextVar
 from typing import IO, TYPE_CHECKING, Any
 
-from phantomdb.core.catalog.objects import View
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding.names import table_of
+from phantomdb.frontends.sql.encodings import CODECS
+from phantomdb.frontends.sql.settings import is_true, options_of, text_of_constant
+from phantomdb.frontends.sql.syntax.extensions import MARK
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part, query_of, split, text_of
+from phantomdb.plugin.access import Role
+from phantomdb.plugin.catalog import View
+from phantomdb.plugin.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
     InvalidParameterValue,
@@ -27,25 +33,25 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.core.files.export import appearing, export, write
-from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, spooled
-from phantomdb.core.files.formats.batches import batches_of
-from phantomdb.core.files.loading.load import load_batches
-from phantomdb.core.query.result import Result
-from phantomdb.core.roles import Role
-from phantomdb.frontends.sql.binding.names import table_of
-from phantomdb.frontends.sql.encodings import CODECS
-from phantomdb.frontends.sql.settings import is_true, options_of, text_of_constant
-from phantomdb.frontends.sql.syntax.extensions import MARK
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part, query_of, split, text_of
+from phantomdb.plugin.files import (
+    FileFormat,
+    appearing,
+    batches_of,
+    encoding_named,
+    export,
+    load_batches,
+    nesting_checked,
+    spooled,
+    write,
+)
+from phantomdb.plugin.sessions import Result
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.files.detection.source import Form
-    from phantomdb.core.files.values import Batch
-    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.parameters import Parameters
+    from phantomdb.plugin.catalog import Table
+    from phantomdb.plugin.files import Batch, Form
+    from phantomdb.plugin.values import Type
 
 _KINDS = {"text": "text", "csv": "csv", "jsonl": "jsonl", "ndjson": "jsonl", "json": "jsonl", "parquet": "parquet",
           "arrow": "arrow", "excel": "excel", "auto": "auto", "binary": "binary"}
@@ -80,7 +86,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
                 file, sql.session.engine.store.options.temporary_folder) as path:
             return _load(sql, statement, table, columns, path, form)
     if table is not None and table.is_flexible and form.kind == "jsonl" and not columns:
-        from phantomdb.core.files.documents import export_documents
+        from phantomdb.plugin.files import export_documents
         with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
             return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
     count = sql.stream(_source(statement, table, columns, form), lambda rows: export(rows, file, form)
@@ -184,7 +190,7 @@ def check_file(file: Any) -> None:
 
 def _form_of(nodes: list[Node]) -> Form | None:
     """What the options say of a file whose format is detected (FORMAT auto and excel). None: they define the format."""
-    from phantomdb.core.files.detection.source import Form
+    from phantomdb.plugin.files import Form
     kind = next((text_of_constant(node["DefElem"]["arg"]) for node in nodes
                  if node["DefElem"]["defname"] == "format" and "arg" in node["DefElem"]), "text").lower()
     if kind not in ("auto", "excel"):
@@ -204,14 +210,13 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
     detected = _form_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and form.kind == "jsonl":
-        from phantomdb.core.files.detection.source import Form
+        from phantomdb.plugin.files import Form
         detected = Form("jsonl")
     if detected is not None:
         if "whereClause" in node or isinstance(named, View):
             raise FeatureNotSupported("COPY ... WHERE into a collection, and COPY with a format that is detected with "
                                       "WHERE or into a partition")
-        from phantomdb.core.files.importing import Import, Importer, Quiet
-        from phantomdb.core.files.names import Name
+        from phantomdb.plugin.files import Import, Importer, Name, Quiet
         schema = sql.session.catalog.schema_by_id(table.schema)
         job = Import(path, detected, Name(schema.name, table.name), "append", columns, caller="copy")
         done = Importer(sql, job, Quiet).run()
@@ -224,9 +229,9 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
         raise UndefinedColumn(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
     with nesting_checked():
         if form.kind == "binary":
-            from phantomdb.core.files.formats import binary
+            from phantomdb.plugin.files import binary_batches
             names: Sequence[str] = wanted
-            batches = binary.batches(path, names, _types(table, names), form.encoding)
+            batches = binary_batches(path, names, _types(table, names), form.encoding)
         else:
             names, batches = batches_of(path, form, wanted, bool(columns))
         batches = _filtered(sql, statement, table, names, batches)

@@ -11,7 +11,10 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import cast
 
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
+from phantomdb.plugin.errors import (
     CursorNotScrollable,
     DuplicateCursor,
     FeatureNotSupported,
@@ -20,13 +23,8 @@ from phantomdb.core.errors.statements import (
     QueryError,
     UndefinedCursor,
 )
-from phantomdb.core.query.result import Result, Row, RowStream, result_of
-from phantomdb.core.query.result.stored import StoredRows
-from phantomdb.core.query.workspace import Workspace
-from phantomdb.core.values import Type
-from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.parameters import Parameters
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
+from phantomdb.plugin.sessions import Result, Row, RowStream, StoredRows, Workspace, result_of
+from phantomdb.plugin.values import Type
 
 _BINARY, _NO_SCROLL, _HOLD = 0x1, 0x4, 0x20                  # of `options`, as in PostgreSQL's parsenodes.h
 

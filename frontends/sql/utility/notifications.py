@@ -1,10 +1,9 @@
 """LISTEN, UNLISTEN and NOTIFY."""
 from __future__ import annotations
 
-from phantomdb.core.notifications import sessions
-from phantomdb.core.query.result import Result
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.syntax.parse import Statement, part
+from phantomdb.plugin.sessions import Result, listen, notify, unlisten
 
 
 def run(sql: BaseSqlSession, statement: Statement) -> Result:
@@ -12,10 +11,10 @@ def run(sql: BaseSqlSession, statement: Statement) -> Result:
     session, (kind, node) = sql.session, part(statement.node)
     channel = node.get("conditionname")
     if kind == "NotifyStmt":
-        session.run(lambda rows: sessions.notify(session, rows, node["conditionname"], node.get("payload", "")),
+        session.run(lambda rows: notify(session, rows, node["conditionname"], node.get("payload", "")),
                     writes=False)
     elif kind == "ListenStmt":
-        sessions.listen(session, node["conditionname"])
+        listen(session, node["conditionname"])
     else:
-        sessions.unlisten(session, channel)
+        unlisten(session, channel)
     return Result(tag=kind.removesuffix("Stmt").upper())

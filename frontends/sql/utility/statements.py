@@ -8,8 +8,15 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import ForeignKey, Index, Table
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql import settings
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.binding.names import Names, table_of
+from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, part, text_of
+from phantomdb.frontends.sql.utility import prepared
+from phantomdb.plugin.access import Role
+from phantomdb.plugin.catalog import ForeignKey, Index, Table
+from phantomdb.plugin.errors import (
     ActiveTransaction,
     FeatureNotSupported,
     NoActiveTransaction,
@@ -18,18 +25,10 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     WrongObjectType,
 )
-from phantomdb.core.query.notices import warning
-from phantomdb.core.query.result import Result
-from phantomdb.core.roles import Role
-from phantomdb.frontends.sql import settings
-from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.binding.names import Names, table_of
-from phantomdb.frontends.sql.parameters import Parameters
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, part, text_of
-from phantomdb.frontends.sql.utility import prepared
+from phantomdb.plugin.sessions import Result, warning
 
 if TYPE_CHECKING:
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.plugin.rows import RowTransaction
 
 # LOCK TABLE: the modes up to ROW EXCLUSIVE, which other transactions may have at the same time; they lock nothing here.
 _WEAK_MODES = 3
@@ -134,7 +133,7 @@ def _constraints(sql: BaseSqlSession, relation: Node) -> list[tuple[int, str]]:
 def _lock(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     """LOCK TABLE. All modes that lock do the same: they wait for each other, and the commit fails if another
     transaction has written to the table meanwhile."""
-    from phantomdb.core.query.changes.locking import lock_table
+    from phantomdb.plugin.rows import lock_table
     names = sql.names()
     tables = [table_of(names, relation["RangeVar"]) for relation in node["relations"]]
     if not sql.session.in_transaction:
@@ -185,7 +184,7 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters:
     names = sql.names()
     tables = [_vacuumed(names, item["VacuumRelation"]) for item in node.get("rels", ())]
     if not is_vacuum or settings.is_true(options.get("analyze", "off"), "analyze"):
-        from phantomdb.core.query.planning.statistics import analyze
+        from phantomdb.plugin.rows import analyze
         schemas = names.catalog.schemas(names.database.id)
         for table in tables or [item for schema in schemas for item in names.catalog.tables(schema.id)]:
             analyze(sql.session, table.id)

@@ -1,0 +1,21 @@
+# Made by docs/make_plugin.py.
+# ruff: noqa: I001
+"""Documents: their stored form and order, compiled filters and groupings, and the fields of collections."""
+from phantomdb.core._ext.values.document import decode as decode_document, encode as encode_document
+from phantomdb.core._ext.values.document_order import compare
+from phantomdb.core._ext.values.field_path import EXACT, LONG, NUMBER
+from phantomdb.core._ext.rows.matcher import Matcher
+from phantomdb.core._ext.rows.document_groups import Grouping
+from phantomdb.core.values.bson_classes import DECIMAL_CONTEXT, InvalidDocument, write_regex
+from phantomdb.core.functions.documents.matching import NAME as MATCH_FUNCTION
+from phantomdb.core.functions.documents.fields import floats
+from phantomdb.core.tables.documents import tree_in
+from phantomdb.core.tables.collections import compile_validator, is_exact_in_keys, validator_document
+from phantomdb.core.query.planning.known_fields import (
+    DOCUMENT_COLUMN, MAX_FIELDS, Field, KnownFields, column_type, fields_of_collection, known_fields)
+
+__all__ = [
+    "DECIMAL_CONTEXT", "DOCUMENT_COLUMN", "EXACT", "LONG", "MATCH_FUNCTION", "MAX_FIELDS", "NUMBER", "Field",
+    "Grouping", "InvalidDocument", "KnownFields", "Matcher", "column_type", "compare", "compile_validator",
+    "decode_document", "encode_document", "fields_of_collection", "floats", "is_exact_in_keys", "known_fields",
+    "tree_in", "validator_document", "write_regex"]

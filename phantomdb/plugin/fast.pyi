@@ -1,0 +1,20 @@
+# Made by docs/make_plugin.py.
+# ruff: noqa: I001
+"""Statements that are ready to run, for a frontend that caches its plans. A frontend is correct without them."""
+from phantomdb.core.query.fast.plans import prepare as prepare_fast
+from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
+from phantomdb.core.query.fast.queries import FastQuery
+from phantomdb.core.query.fast.changes import SessionChange
+from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS, Control
+from phantomdb.core.query.fast.attempts import Attempt, NeedsSession, needs_session
+from phantomdb.core._ext.rows.statement_runs import GuardedRun, KnownTexts, RunCounter
+from phantomdb.core._ext.rows.row_reader import STALE
+from phantomdb.core._ext.rows.row_reads import RangeQuery
+from phantomdb.core._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
+from phantomdb.core.catalog.storage import version_row
+from phantomdb.core.support.shortcuts import Reason
+
+__all__ = [
+    "CONTROL_TAGS", "IS_NULL", "STALE", "WHOLE", "Arguments", "Attempt", "Control", "FastChange", "FastQuery",
+    "FastRead", "FastStatement", "GuardedRun", "KnownTexts", "NeedsSession", "RangeQuery", "Reason", "RunCounter",
+    "SessionChange", "needs_session", "prepare_fast", "version_row"]

@@ -1,0 +1,21 @@
+# Made by docs/make_plugin.py.
+# ruff: noqa: I001
+"""Rows without a plan, their changes, and subscriptions."""
+from phantomdb.core.tables.rows import DEFAULT, HIDDEN, RowTransaction, utc_now
+from phantomdb.core.tables.statement import RowStatement
+from phantomdb.core.tables.index_layout import Row
+from phantomdb.core.tables.row_triggers import fire_for_truncate
+from phantomdb.core.query.changes.locking import lock_table
+from phantomdb.core.query.planning.statistics import analyze
+from phantomdb.core.query.planning.counts import FEW_ROWS, counted, row_count
+from phantomdb.core.tables.changes import RowBatch, RowChange
+from phantomdb.core.tables.subscription import Subscription
+from phantomdb.core.query.live.hub import ChangeStream
+from phantomdb.core.query.live.queries import BoundQuery, LiveQuery, LiveUpdate
+from phantomdb.core.query.past import past_timestamp
+from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
+
+__all__ = [
+    "DEFAULT", "FEW_ROWS", "HIDDEN", "LOGICAL_BITS", "BoundQuery", "ChangeStream", "LiveQuery", "LiveUpdate", "Row",
+    "RowBatch", "RowChange", "RowStatement", "RowTransaction", "Subscription", "analyze", "counted",
+    "fire_for_truncate", "lock_table", "moment_of", "past_timestamp", "row_count", "utc_now"]

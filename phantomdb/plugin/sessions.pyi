@@ -1,0 +1,25 @@
+# Made by docs/make_plugin.py.
+# ruff: noqa: I001
+"""Sessions and their transactions, results, notices and notifications, and the context of a statement."""
+from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S, Session, StalePlan
+from phantomdb.core.query.engine import QueryEngine
+from phantomdb.core.transactions import Transaction
+from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation, Tries
+from phantomdb.core.storage.term import Term
+from phantomdb.core.query.result import Result, Row, RowStream, result_of
+from phantomdb.core.query.result.stored import StoredRows
+from phantomdb.core.query.workspace import SpillPartitions, Workspace
+from phantomdb.core.query.notices import SEVERITIES, Notice, warning
+from phantomdb.core.notifications.sessions import listen, notify, unlisten
+from phantomdb.core.notifications.hub import Listener
+from phantomdb.core import context
+from phantomdb.core.context import Configuration
+from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.activity.history import TEXT_MAX, Statement as ObservedStatement
+from phantomdb.core.activity.texts import normalized
+
+__all__ = [
+    "LOCK_TIMEOUT_S", "RETRY_TIMEOUT_S", "SEVERITIES", "TEXT_MAX", "Cancellation", "Configuration", "Isolation",
+    "Listener", "Notice", "ObservedStatement", "QueryEngine", "Result", "Row", "RowStream", "Session",
+    "SpillPartitions", "StalePlan", "StoredRows", "Term", "Transaction", "Tries", "Workspace", "context", "listen",
+    "normalized", "notify", "result_of", "unlisten", "warning"]
