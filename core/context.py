@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Protocol
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.core.errors.statements import UndefinedObject
 from phantomdb.core.roles import AnyRole, Role
 from phantomdb.core.support.cancellation import Cancellation
@@ -99,8 +100,7 @@ def _utc_now() -> datetime.datetime:
     return datetime.datetime.now(datetime.UTC)
 
 
-@dataclass(frozen=True, slots=True)
-class StatementContext:
+class StatementContext(Struct, frozen=True):
     """One statement's view of its session. Moments are in UTC."""
 
     now: datetime.datetime = field(default_factory=_utc_now)                 # start of the transaction

@@ -14,9 +14,9 @@ import re
 import threading
 import weakref
 from collections.abc import Callable
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, StorageError, note_exit
 from phantomdb.core.options import Options

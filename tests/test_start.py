@@ -15,7 +15,7 @@ import pytest
 OPENING = {
     "": "core",
     "core": "_ext catalog database errors instance options roles storage support transactions",
-    "core._ext": "dataclass storage",
+    "core._ext": "storage",
     "core._ext.storage": """
         block bridge cache census claims compaction compression constants control engine files folders frames gaps guard
         handover hashing keys keyspace log log_cut log_reader log_recovery log_segments memtable memtable_sort merge
@@ -25,7 +25,7 @@ OPENING = {
     "core.storage": """
         background file_names limits locks manifest picker store store_files stored_options term timestamps transactions
         tree""",
-    "core.support": "declarations hints machine resource shortcuts standard_files stopping",
+    "core.support": "declarations hints machine resource shortcuts standard_files stopping structs",
 }
 STATEMENT = {
     "": "frontends plugin",
@@ -54,8 +54,8 @@ STATEMENT = {
 }
 
 # They take longer to load than a statement to run, or bring such modules along.
-HEAVY = {"asyncio", "bson", "duckdb", "email", "graphql", "hashlib", "http", "importlib.metadata", "logging", "msgspec",
-         "numpy", "pyarrow", "pymongo", "regex", "socket", "subprocess", "tempfile", "typing_extensions", "zoneinfo"}
+HEAVY = {"asyncio", "bson", "duckdb", "email", "graphql", "hashlib", "http", "importlib.metadata", "logging", "numpy",
+         "pyarrow", "pymongo", "regex", "socket", "subprocess", "tempfile", "zoneinfo"}
 
 SETUP = """
 CREATE TABLE item (id integer PRIMARY KEY, name text NOT NULL, price numeric(10, 2) CHECK (price > 0));
@@ -109,7 +109,7 @@ def test_statements_on_few_rows(folder: Path, text: str) -> None:
 
 def test_documents_load_no_other_language(tmp_path: Path) -> None:
     loaded = run(tmp_path, "db.collection('note').insert_one({'a': 1}); db.collection('note').find_one({'a': 1})")
-    assert not loaded & {"duckdb", "graphql", "msgspec", "numpy", "pgparse", "pyarrow"}
+    assert not loaded & {"duckdb", "graphql", "numpy", "pgparse", "pyarrow"}
 
 
 def test_graphql_loads_no_other_language(folder: Path) -> None:

@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.access.rights import grants_of
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import (

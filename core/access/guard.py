@@ -12,7 +12,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import count
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.core.access.values import Lifter, Row, SessionValues, run_values
 from phantomdb.core.catalog.dependencies import index_columns_of
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, Policy, StoredExpression, Table, View
@@ -34,8 +36,7 @@ T = TypeVar("T")
 _common_tables = count(1 << 32)          # numbers above those that a binder assigns
 
 
-@dataclass(frozen=True, slots=True)
-class Guarded(Generic[T]):
+class Guarded(Struct, Generic[T], frozen=True):
     """A statement as it runs for one role. `used`: the relations and roles on whose definitions that rests.
     `lifted`: what `run_values` computes."""
 

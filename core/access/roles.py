@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.access.rights import kind_of, memberships
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog

@@ -11,8 +11,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
+from msgspec.structs import replace
+
 from phantomdb.core import context
-from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.functions.registry import Volatility, volatility_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import is_immutable_cast

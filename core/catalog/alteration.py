@@ -5,7 +5,8 @@ A new column costs nothing when one value serves all existing rows: the rows sta
 """
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.columns import column_named

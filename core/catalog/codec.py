@@ -3,7 +3,7 @@
     Column(id=1, name="a", type=INT)   <->   msgpack of ["Column", {"id": 1, "name": "a", "type": ["Type", {...}]}]
 
 Every MessagePack array begins with a tag: "t" for a tuple, "l" for a list, the name of a class, or the kind of a value
-for which MessagePack has no form. A class is a dataclass or an enum of objects.py, plan.py ("plan.Column") or
+for which MessagePack has no form. A class is a struct or an enum of objects.py, plan.py ("plan.Column") or
 values.py. The table of classes is closed, so bytes can create nothing else. Fields are stored by name, and a field that
 equals its default is left out: older bytes give a field that was added later its default. Therefore the default of a
 field must never change.
@@ -22,8 +22,10 @@ from enum import Enum
 from functools import cache, lru_cache, partial
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
+from msgspec import NODEFAULT, Struct
+from msgspec.structs import FieldInfo, fields
+
 from phantomdb.core import values
-from phantomdb.core._ext.dataclass import MISSING, Field, dataclass, fields, is_dataclass
 from phantomdb.core.catalog import objects
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.errors.statements import StatementTooComplex
@@ -48,9 +50,8 @@ _INT_MIN, _INT_MAX = -(1 << 63), (1 << 64) - 1                   # the range of 
 _MODULES = ((objects, ""), (values, ""), (plan, "plan."))
 
 
-@dataclass(frozen=True, slots=True)
-class _Shape:
-    """How instances of a dataclass are written and read."""
+class _Shape(Struct, frozen=True):
+    """How instances of a struct are written and read."""
 
     tag: str
     make: Callable[..., object]
@@ -260,10 +261,10 @@ def _unpack_fields(shape: _Shape, packed: list[Any], depth: int) -> object:
 # -------------------------------------------------------------------- the classes
 
 @cache
-def _classes() -> dict[str, type]:
+def _classes() -> dict[str, type[Struct]]:
     """By tag."""
     return {prefix + kind.__name__: kind for module, prefix in _MODULES for kind in vars(module).values()
-            if isinstance(kind, type) and kind.__module__ == module.__name__ and is_dataclass(kind)}
+            if isinstance(kind, type) and kind.__module__ == module.__name__ and issubclass(kind, Struct)}
 
 
 @cache
@@ -274,9 +275,9 @@ def _tags() -> dict[type, str]:
 @cache
 def _shape(tag: str) -> _Shape:
     kind = _classes()[tag]
-    hints = typing.get_type_hints(kind)
-    checks = {field.name: _check_of(hints[field.name]) for field in fields(kind)}
-    defaults = {field.name: _default_of(field) for field in fields(kind)}
+    declared = fields(kind)
+    checks = {field.name: _check_of(field.type) for field in declared}
+    defaults = {field.name: _default_of(field) for field in declared}
     return _Shape(tag, kind, tuple((name, checks[name], defaults[name]) for name in checks), checks,
                   frozenset(name for name, default in defaults.items() if default is _REQUIRED))
 
@@ -287,10 +288,10 @@ def _enums() -> dict[str, Callable[[object], object]]:
             if isinstance(kind, type) and issubclass(kind, Enum) and kind.__module__ == module.__name__}
 
 
-def _default_of(field: Field[Any]) -> object:
-    if field.default is not MISSING:
+def _default_of(field: FieldInfo) -> object:
+    if field.default is not NODEFAULT:
         return field.default
-    return _REQUIRED if field.default_factory is MISSING else field.default_factory()
+    return _REQUIRED if field.default_factory is NODEFAULT else field.default_factory()
 
 
 def _check_of(hint: Any) -> Check:

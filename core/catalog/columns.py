@@ -1,7 +1,8 @@
 """Columns of a table: finding one by its name, and dropping it together with what contains it."""
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.constraints import require_strict, without_primary_key
 from phantomdb.core.catalog.dependencies import (

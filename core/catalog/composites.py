@@ -4,7 +4,8 @@ A row stores such a value as its text (core/values/records.py), so a change of t
 """
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import describe, parts

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of, is_key, without_keys_to
@@ -48,14 +49,14 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     WrongObjectType,
 )
+from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import Kind, Type
 
 MAX_KEY_COLUMNS = 32                 # of an index, a key or a foreign key; PostgreSQL's limit
 SELF = 0                             # ForeignKeyDefinition.target: the table itself
 
 
-@dataclass(frozen=True, slots=True)
-class KeyDefinition:
+class KeyDefinition(PublicStruct, frozen=True):
     """PRIMARY KEY or UNIQUE (columns)."""
 
     columns: tuple[str, ...]
@@ -67,14 +68,12 @@ class KeyDefinition:
     included: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class CheckDefinition:
+class CheckDefinition(PublicStruct, frozen=True):
     condition: StoredExpression
     name: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class ForeignKeyDefinition:
+class ForeignKeyDefinition(PublicStruct, frozen=True):
     columns: tuple[str, ...]
     target: int                                          # id of the table, or SELF
     target_columns: tuple[str, ...] = ()                 # empty: the target's primary key
@@ -85,8 +84,7 @@ class ForeignKeyDefinition:
     is_deferred: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class ReferenceDefinition:
+class ReferenceDefinition(PublicStruct, frozen=True):
     """FOREIGN KEY ... NOT ENFORCED over columns, or over fields in documents, each given by its path."""
 
     paths: tuple[tuple[str, ...], ...]
@@ -98,8 +96,7 @@ class ReferenceDefinition:
 ConstraintDefinition = KeyDefinition | CheckDefinition | ForeignKeyDefinition | ReferenceDefinition
 
 
-@dataclass(frozen=True, slots=True)
-class IndexDefinition:
+class IndexDefinition(PublicStruct, frozen=True):
     """CREATE INDEX: columns by id, see objects.IndexColumn."""
 
     columns: tuple[IndexColumn, ...]

@@ -10,7 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.constraints import (
@@ -53,13 +54,13 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.core.plans import plan
+from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import ANY, BIGINT, JSON, Kind, Type
 
 MAX_TABLE_COLUMNS = 1600             # including dropped ones, whose fields stay in older records; PostgreSQL's limit
 
 
-@dataclass(frozen=True, slots=True)
-class SequenceDefinition:
+class SequenceDefinition(PublicStruct, frozen=True):
     """None stands for PostgreSQL's default, which depends on the sign of the increment and on the type."""
 
     name: str = ""                                       # empty for the sequence of a column: a name is generated
@@ -71,8 +72,7 @@ class SequenceDefinition:
     cache: int = 1
 
 
-@dataclass(frozen=True, slots=True)
-class ColumnDefinition:
+class ColumnDefinition(PublicStruct, frozen=True):
     """`sequence`: set for identity and serial columns, which take their values from it and are NOT NULL."""
 
     name: str
@@ -87,8 +87,7 @@ class ColumnDefinition:
     collation: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class TableDefinition:
+class TableDefinition(PublicStruct, frozen=True):
     name: str
     columns: tuple[ColumnDefinition, ...]
     constraints: tuple[ConstraintDefinition, ...] = ()
@@ -322,8 +321,7 @@ def _sequence(sequence: Sequence, definition: SequenceDefinition, kind: Type) ->
 
 # -------------------------------------------------------------------- views
 
-@dataclass(frozen=True, slots=True)
-class ViewDefinition:
+class ViewDefinition(PublicStruct, frozen=True):
     name: str
     column_names: tuple[str, ...]
     column_types: tuple[Type, ...]

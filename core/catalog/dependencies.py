@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from phantomdb.core._ext.dataclass import fields, is_dataclass, replace
+from msgspec import Struct
+from msgspec.structs import astuple, replace
+
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Function, Index, StoredExpression, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
@@ -28,9 +30,9 @@ def parts(value: object) -> Iterator[object]:
         item = waiting.pop()
         if isinstance(item, tuple):
             waiting += item
-        elif is_dataclass(item):
+        elif isinstance(item, Struct):
             yield item
-            waiting += [getattr(item, field.name) for field in fields(item)]
+            waiting += astuple(item)
 
 
 def columns_of(expression: StoredExpression | None) -> set[int]:
@@ -73,8 +75,8 @@ def uses_column(view: View, table: int, column: int) -> bool:
             named.add(item.id)
         elif isinstance(item, tuple):
             waiting += item
-        elif is_dataclass(item):
-            waiting += [getattr(item, field.name) for field in fields(item)]
+        elif isinstance(item, Struct):
+            waiting += astuple(item)
     return not scanned.isdisjoint(named)
 
 

@@ -5,10 +5,11 @@ applied to all of them. Rows hold the texts of labels and are rewritten only whe
 """
 from __future__ import annotations
 
-import dataclasses
 from typing import Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.columns import drop_column
@@ -92,14 +93,14 @@ def _with_label(value: Any, enumeration: int, old: str, new: str) -> Any:
     if isinstance(value, tuple):
         items = [_with_label(item, enumeration, old, new) for item in value]
         return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
-    if not dataclasses.is_dataclass(value) or isinstance(value, type | Type | Enumeration):
+    if not isinstance(value, Struct) or isinstance(value, Type | Enumeration):
         return value
     if isinstance(value, plan.Literal):
         type_ = _enumeration_of(value.type)
         return replace(value, value=new) if type_ is not None and type_.id == enumeration and value.value == old else \
             value
-    changed = {field.name: after for field in dataclasses.fields(value)
-               if (after := _with_label(before := getattr(value, field.name), enumeration, old, new)) is not before}
+    changed = {name: after for name in value.__struct_fields__
+               if (after := _with_label(before := getattr(value, name), enumeration, old, new)) is not before}
     if changed and isinstance(text := getattr(value, "text", None), str):
         changed["text"] = text.replace(_quoted(old), _quoted(new))
     return replace(value, **changed) if changed else value
@@ -123,10 +124,10 @@ def _with(value: Any, named: Enumeration | Composite) -> Any:
     if isinstance(value, tuple):
         items = [_with(item, named) for item in value]
         return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
-    if not dataclasses.is_dataclass(value) or isinstance(value, type):
+    if not isinstance(value, Struct):
         return value
-    changed = {field.name: after for field in dataclasses.fields(value)
-               if (after := _with(before := getattr(value, field.name), named)) is not before}
+    changed = {name: after for name in value.__struct_fields__
+               if (after := _with(before := getattr(value, name), named)) is not before}
     return replace(value, **changed) if changed else value
 
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial, reduce
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog import alteration, constraints, domains
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.columns import drop_column

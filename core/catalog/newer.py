@@ -1,9 +1,11 @@
 """What only format 3 of a folder may have in its catalog, since release 799e944 takes it for corruption."""
 from __future__ import annotations
 
+from functools import cache
 from typing import TypeVar, cast
 
-from phantomdb.core._ext.dataclass import fields, is_dataclass, replace
+from msgspec import Struct
+from msgspec.structs import fields, replace
 
 T = TypeVar("T")
 _CLASSES = frozenset({"RoleDefinition", "Grant", "DefaultGrant", "Policy", "Partitioning", "Bound", "Partition",
@@ -38,15 +40,21 @@ _DESCRIBING = {"alias", "collation", "method", "operator_class", "declared_bits"
                "column_comments"}
 
 
+@cache
+def _without_effect(kind: type[Struct]) -> dict[str, object]:
+    """The defaults of such fields of a class."""
+    left_out = _DESCRIBING & _FIELDS.get(kind.__name__, frozenset())
+    return {field.name: field.default for field in fields(kind) if field.name in left_out} if left_out else {}
+
+
 def without_descriptions(value: T) -> T:
     """An object without the newer fields that have no effect, for a cluster whose upgrade is not finalized."""
     if type(value) is tuple:
         return cast("T", tuple(map(without_descriptions, cast("tuple[object, ...]", value))))
-    if not is_dataclass(value) or isinstance(value, type):
+    if not isinstance(value, Struct):
         return value
-    left_out = _DESCRIBING & _FIELDS.get(type(value).__name__, frozenset())
-    return cast("T", replace(value, **{field.name: field.default if field.name in left_out else without_descriptions(
-        getattr(value, field.name)) for field in fields(value)}))
+    changes = {name: without_descriptions(getattr(value, name)) for name in value.__struct_fields__}
+    return cast("T", replace(value, **changes | _without_effect(type(value))))
 
 
 def newer_part(encoded: bytes) -> str | None:

@@ -13,8 +13,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import StrEnum
 
-from phantomdb.core._ext.dataclass import dataclass, field, replace
+from msgspec import field
+from msgspec.structs import replace
+
 from phantomdb.core.plans.plan import Expression, Query
+from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import Composite, Enumeration, Type
 
 # Names that exist in every database.
@@ -27,8 +30,7 @@ FLEXIBLE_KEY = "_id"
 FLEXIBLE_FIELDS = "_fields"
 
 
-@dataclass(frozen=True, slots=True)
-class StoredExpression:
+class StoredExpression(PublicStruct, frozen=True):
     """The columns of the table appear in `bound` as plan.Column with the stored column's id. If users' functions were
     inlined into it, `with_calls` is the expression before that: it is inlined again when one of them is replaced."""
 
@@ -40,8 +42,7 @@ class StoredExpression:
         return StoredExpression(self.text, change(self.bound), self.with_calls and change(self.with_calls))
 
 
-@dataclass(frozen=True, slots=True)
-class RoleDefinition:
+class RoleDefinition(PublicStruct, frozen=True):
     """CREATE ROLE. Grants, policies and memberships name a role by its name. Reader and writer (core/roles.py) have a
     definition only once they are altered."""
 
@@ -54,8 +55,7 @@ class RoleDefinition:
     can_log_in: bool = False                             # only shown: keys and tokens decide who logs in
 
 
-@dataclass(frozen=True, slots=True)
-class Grant:
+class Grant(PublicStruct, frozen=True):
     """One privilege, such as "select", of one role. An object's `grants` are None until its first GRANT or REVOKE."""
 
     role: str
@@ -63,8 +63,7 @@ class Grant:
     column: int = 0                                      # id, or in a view the position from 1; 0: the whole object
 
 
-@dataclass(frozen=True, slots=True)
-class DefaultGrant:
+class DefaultGrant(PublicStruct, frozen=True):
     """ALTER DEFAULT PRIVILEGES: each new object of the kind gets the grant."""
 
     kind: str                                            # "table" (views, too), "sequence", "function", "schema"
@@ -72,8 +71,7 @@ class DefaultGrant:
     schema: int = 0                                      # only in this one; 0: anywhere
 
 
-@dataclass(frozen=True, slots=True)
-class Policy:
+class Policy(PublicStruct, frozen=True):
     """CREATE POLICY. The conditions may have subqueries: of their columns only those that no subquery creates are the
     table's, and views in them are plan.ViewScan."""
 
@@ -86,8 +84,7 @@ class Policy:
     depends_on: tuple[int, ...] = ()                     # ids of the tables and views in its subqueries
 
 
-@dataclass(frozen=True, slots=True)
-class Database:
+class Database(PublicStruct, frozen=True):
     id: int
     name: str
     grants: tuple[Grant, ...] | None = None
@@ -96,8 +93,7 @@ class Database:
     comment: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Schema:
+class Schema(PublicStruct, frozen=True):
     id: int
     database: int
     name: str
@@ -105,8 +101,7 @@ class Schema:
     comment: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Column:
+class Column(PublicStruct, frozen=True):
     id: int                                              # within the table; ROW_ID is the hidden key
     name: str
     type: Type
@@ -130,8 +125,7 @@ class IndexState(StrEnum):
     DROPPING = "dropping"
 
 
-@dataclass(frozen=True, slots=True)
-class IndexColumn:
+class IndexColumn(PublicStruct, frozen=True):
     """A stored column, an expression, or a path into a JSON column or a flexible row."""
 
     column: int | None = None
@@ -142,8 +136,7 @@ class IndexColumn:
     operator_class: str = ""                             # as declared; it has no effect
 
 
-@dataclass(frozen=True, slots=True)
-class Index:
+class Index(PublicStruct, frozen=True):
     id: int
     name: str
     columns: tuple[IndexColumn, ...]
@@ -163,8 +156,7 @@ class Index:
     is_primary: bool = False                             # ... as its primary key
 
 
-@dataclass(frozen=True, slots=True)
-class Check:
+class Check(PublicStruct, frozen=True):
     name: str
     condition: StoredExpression
     domain: int | None = None                            # id of the domain it comes from: core/catalog/domains.py
@@ -181,8 +173,7 @@ class Action(StrEnum):
     SET_DEFAULT = "set default"
 
 
-@dataclass(frozen=True, slots=True)
-class ForeignKey:
+class ForeignKey(PublicStruct, frozen=True):
     """If none of `columns` is NULL, some row of `target` must have the same values in `target_columns`, which are its
     primary key or have a unique index."""
 
@@ -200,16 +191,14 @@ class ForeignKey:
     condition: StoredExpression | None = None            # it holds only for these rows, those of the partition
 
 
-@dataclass(frozen=True, slots=True)
-class Place:
+class Place(PublicStruct, frozen=True):
     """A column, or a field in the documents that the column holds."""
 
     column: int
     path: tuple[str | int, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Reference:
+class Reference(PublicStruct, frozen=True):
     """A foreign key that is declared but not enforced: core/catalog/references.py."""
 
     name: str
@@ -218,8 +207,7 @@ class Reference:
     target_places: tuple[Place, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class TriggerStep:
+class TriggerStep(PublicStruct, frozen=True):
     """Assigns `value` to the column of the new row. Without a column it is a jump: execution continues at step
     `otherwise`, which always exists, unless the value is true. The columns of the old row have OLD added to their ids;
     OPERATION is the text INSERT or UPDATE."""
@@ -232,8 +220,7 @@ class TriggerStep:
 OLD, OPERATION = 1 << 40, 1 << 41
 
 
-@dataclass(frozen=True, slots=True)
-class Trigger:
+class Trigger(PublicStruct, frozen=True):
     """CREATE TRIGGER. Its function runs for each row or statement (`is_block`). Release 799e944 stored `steps`
     instead for a function that only sets columns of the new row."""
 
@@ -256,16 +243,14 @@ class Trigger:
     partition: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Partitioning:
+class Partitioning(PublicStruct, frozen=True):
     """PARTITION BY: how a table, or a partition, is divided (partitions/). `strategy`: "range", "list" or "hash"."""
 
     strategy: str
     key: tuple[StoredExpression, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Bound:
+class Bound(PublicStruct, frozen=True):
     """FOR VALUES. DEFAULT has none of the fields. In a range, the texts MINVALUE and MAXVALUE stand for themselves."""
 
     listed: tuple[Expression, ...] = ()
@@ -275,8 +260,7 @@ class Bound:
     remainder: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Partition:
+class Partition(PublicStruct, frozen=True):
     """What makes a view a partition. `root`: the table that holds the rows; `parent`: that table, or a partition."""
 
     root: int
@@ -286,8 +270,7 @@ class Partition:
     index_names: tuple[tuple[int, str], ...] = ()        # of its parts of the root's indexes, by their ids; 0: the key
 
 
-@dataclass(frozen=True, slots=True)
-class Table:
+class Table(PublicStruct, frozen=True):
     """`primary_key`: column ids in key order; (ROW_ID,) if the user declared none. Columns keep their order of
     creation; a record holds, in that order, those that are not in the primary key. `record_columns` gives the column id
     of each field of a record, and 0 for the field of a dropped column, which readers skip."""
@@ -346,8 +329,7 @@ class Table:
         return replace(self, indexes=(*others, index))
 
 
-@dataclass(frozen=True, slots=True)
-class View:
+class View(PublicStruct, frozen=True):
     id: int
     schema: int
     name: str
@@ -366,8 +348,7 @@ class View:
     partition: Partition | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Sequence:
+class Sequence(PublicStruct, frozen=True):
     id: int
     schema: int
     name: str
@@ -388,8 +369,7 @@ class Sequence:
         return self.declared_bits or {1 << 15: 16, 1 << 31: 32}.get(limit, 64)
 
 
-@dataclass(frozen=True, slots=True)
-class Domain:
+class Domain(PublicStruct, frozen=True):
     """A named type with conditions for its values, which the conditions refer to as column VALUE_ID."""
 
     id: int
@@ -405,16 +385,14 @@ class Domain:
 VALUE_ID = 1
 
 
-@dataclass(frozen=True, slots=True)
-class FunctionParameter:
+class FunctionParameter(PublicStruct, frozen=True):
     name: str
     type: Type
     default: StoredExpression | None = None
     domain: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Function:
+class Function(PublicStruct, frozen=True):
     """CREATE FUNCTION and CREATE PROCEDURE. `text`: the body, in `language`. `parameters`: those that a call passes;
     `columns`: OUT, INOUT and TABLE (...). Release 799e944 stored no language: its body is `block` if there is one, and
     `columns` may be those of a table whose rows it returns."""
@@ -455,8 +433,7 @@ Securable = Database | Schema | Table | View | Sequence | Function
 CatalogObject = Securable | Enumeration | Composite | Domain | RoleDefinition
 
 
-@dataclass(frozen=True, slots=True)
-class TableStatistics:
+class TableStatistics(PublicStruct, frozen=True):
     """Collected by ANALYZE; None stands for what is unknown."""
 
     table: int
@@ -465,8 +442,7 @@ class TableStatistics:
     columns: dict[int, ColumnStatistics] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True)
-class ColumnStatistics:
+class ColumnStatistics(PublicStruct, frozen=True):
     null_fraction: float
     distinct_count: float
     most_common: tuple[tuple[object, float], ...] = ()   # (value, fraction of all rows)

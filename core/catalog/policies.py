@@ -4,7 +4,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog.objects import Policy, StoredExpression, Table
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, IndexState, Place, Table
 from phantomdb.core.errors.statements import UndefinedColumn
@@ -18,8 +19,7 @@ from phantomdb.core.values import Kind
 Path = tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Relation:
+class Relation(Struct, frozen=True):
     """The values at `places` of a row of `table` equal those at `target_places` of rows of `target`. `is_unique`: at
     most one row of `target` has them."""
 

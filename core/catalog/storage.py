@@ -17,7 +17,8 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.catalog.catalog import IMPLIED, Catalog
@@ -163,8 +164,7 @@ def _keys_of(item: CatalogObject | None) -> set[ForeignKey]:
 
 # -------------------------------------------------------------------- in memory
 
-@dataclass(frozen=True, slots=True)
-class _Newest:
+class _Newest(Struct, frozen=True):
     row: bytes | None                # the version row
     catalog: Catalog
     since_ts: int                    # from this moment on the catalog is valid, as long as the row does not change

@@ -1,7 +1,8 @@
 """CREATE, ALTER and DROP TRIGGER, as functions of the catalog."""
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of

@@ -7,37 +7,34 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import StoredExpression, Table
 from phantomdb.core.plans.plan import Expression
 
 
-@dataclass(frozen=True, slots=True)
-class DropRange:
+class DropRange(Struct, frozen=True):
     """Removes everything under the id of a table or index."""
 
     id: int
 
 
-@dataclass(frozen=True, slots=True)
-class BuildIndex:
+class BuildIndex(Struct, frozen=True):
     """Adds the entries of rows that are older than the index. UniqueViolation."""
 
     table: int
     index: int
 
 
-@dataclass(frozen=True, slots=True)
-class FillColumn:
+class FillColumn(Struct, frozen=True):
     """Gives each row its own value of a new column: generated, from its sequence, or from its default."""
 
     table: int
     column: int
 
 
-@dataclass(frozen=True, slots=True)
-class RewriteRows:
+class RewriteRows(Struct, frozen=True):
     """Converts the rows of `before` to rows of `after`, which has another primary key, and their index entries, which
     contain it. NotNullViolation, UniqueViolation."""
 
@@ -45,15 +42,13 @@ class RewriteRows:
     after: Table
 
 
-@dataclass(frozen=True, slots=True)
-class MoveRows:
+class MoveRows(Struct, frozen=True):
     """Takes the rows and index entries to where the table's new PARTITION BY HASH, or its lack, puts them."""
 
     table: int
 
 
-@dataclass(frozen=True, slots=True)
-class ConvertColumn:
+class ConvertColumn(Struct, frozen=True):
     """Converts the rows of `before` to rows of `after`, in which the column has another type; `conversion`, over the
     columns of `before`, computes its values. All errors of evaluating expressions and writing rows."""
 
@@ -63,32 +58,28 @@ class ConvertColumn:
     conversion: StoredExpression
 
 
-@dataclass(frozen=True, slots=True)
-class ValidateNotNull:
+class ValidateNotNull(Struct, frozen=True):
     """Checks that no row has NULL in the column. NotNullViolation."""
 
     table: int
     column: int
 
 
-@dataclass(frozen=True, slots=True)
-class ValidateCheck:
+class ValidateCheck(Struct, frozen=True):
     """Checks that the condition is false for no row. CheckViolation."""
 
     table: int
     name: str
 
 
-@dataclass(frozen=True, slots=True)
-class ValidateForeignKey:
+class ValidateForeignKey(Struct, frozen=True):
     """Checks that every row has its parent. ForeignKeyViolation."""
 
     table: int
     name: str
 
 
-@dataclass(frozen=True, slots=True)
-class RefuseRows:
+class RefuseRows(Struct, frozen=True):
     """Checks that the condition is true for no row of a table, which `before` describes. CheckViolation."""
 
     table: int
@@ -97,8 +88,7 @@ class RefuseRows:
     message: str
 
 
-@dataclass(frozen=True, slots=True)
-class TransferRows:
+class TransferRows(Struct, frozen=True):
     """Takes the rows for which the condition is true out of a table, which `before` describes, and puts them into
     `target`, whose columns have the same names. Without a condition it copies all rows."""
 
@@ -108,15 +98,13 @@ class TransferRows:
     target: int | None
 
 
-@dataclass(frozen=True, slots=True)
-class RebindView:
+class RebindView(Struct, frozen=True):
     """A view over a view that was replaced. Its text is compiled again and passed to create_view(or_replace=True)."""
 
     view: int
 
 
-@dataclass(frozen=True, slots=True)
-class EndAtCommit:
+class EndAtCommit(Struct, frozen=True):
     """ON COMMIT of a temporary table: each commit removes its rows, or drops it."""
 
     table: int

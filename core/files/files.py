@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import IO, Any
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.errors import FileMissing, LimitExceeded, StorageError
 from phantomdb.core.errors.statements import BadFileFormat, InvalidParameterValue
 
@@ -19,8 +20,7 @@ BATCH_ROWS = 65_536
 Report = Callable[[int], None]       # bytes so far
 
 
-@dataclass(frozen=True, slots=True)
-class FileFormat:
+class FileFormat(Struct, frozen=True):
     """How a file is written; the defaults of `delimiter` and `null` depend on the kind."""
 
     kind: str = "text"                   # text, csv, jsonl, parquet, arrow; for writing also: arrow stream

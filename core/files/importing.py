@@ -17,7 +17,8 @@ from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, PhantomError
 from phantomdb.core.errors.statements import (
@@ -86,8 +87,7 @@ def rows_text(count: int) -> str:
     return f"{count:,} row{'s' * (count != 1)}"
 
 
-@dataclass(slots=True)
-class Import:
+class Import(Struct):
     """One import, as the command line specifies it."""
 
     path: str                            # of the file
@@ -104,8 +104,7 @@ class Import:
     tables: Sequence[str] = ()           # of a SQLite database: all that are imported, in this order
 
 
-@dataclass(slots=True)
-class Done:
+class Done(Struct):
     """What an import did."""
 
     rows: int
@@ -130,9 +129,9 @@ def load_path(run: Callable[[Import], Done], table: str, path: str, columns: Seq
 def load_job(table: str, path: str, columns: Sequence[str] | None, schema: str, create: bool, form: Mapping[str, Any]
              ) -> Import:
     """What load() asks of an import. InvalidArgument."""
-    unknown = form.keys() - set(Form.__slots__)
+    unknown = form.keys() - set(Form.__struct_fields__)
     if unknown:
-        raise InvalidArgument(f"load() has no option {min(unknown)}; it has {', '.join(Form.__slots__)}")
+        raise InvalidArgument(f"load() has no option {min(unknown)}; it has {', '.join(Form.__struct_fields__)}")
     mode = "add" if create else "append"
     return Import(path, Form(**form), Name(schema, table), mode, columns or (), file_name=path, caller="load")
 

@@ -14,7 +14,8 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, QueryError
 from phantomdb.core.query.vector.values import arrow_type, to_python
 from phantomdb.core.values import (
@@ -60,8 +61,7 @@ _READ_BY_ARROW = {Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.DATE, Kind.TIMESTAMP,
 _OWN_CLASSES = {Kind.TEXT, Kind.JSON, Kind.ANY, Kind.ARRAY}          # Arrow does not parse texts for these
 
 
-@dataclass(slots=True)
-class Batch:
+class Batch(Struct):
     """Some rows of a load. A column is Arrow data, or a list of Python values."""
 
     names: Sequence[str]

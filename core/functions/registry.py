@@ -19,10 +19,12 @@ from functools import cache, partial
 from importlib import import_module
 from typing import Any, Protocol
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec.structs import replace
+
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
 from phantomdb.core.functions.index import NAMES
 from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import BOOL, Kind, Type, coercion
 
 
@@ -62,8 +64,7 @@ Pattern = Type | Like
 DuckForm = str | Callable[[Sequence[str], Sequence[Type], Type], str | None]
 
 
-@dataclass(frozen=True, slots=True)
-class Overload:
+class Overload(PublicStruct, frozen=True):
     name: str
     kind: FunctionKind
     arguments: tuple[Pattern, ...]
@@ -93,8 +94,7 @@ class Overload:
         return self.arguments[min(index, len(self.arguments) - 1)]
 
 
-@dataclass(frozen=True, slots=True)
-class Resolved:
+class Resolved(PublicStruct, frozen=True):
     """An overload, the types to which its arguments are converted, and the type of its value. `python` of the overload
     is bound to these types already."""
 

@@ -2,9 +2,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass, fields, replace
 from typing import TYPE_CHECKING, Any, Literal, get_args
 
-from phantomdb.core._ext.dataclass import dataclass, fields, replace
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage import limits
 from phantomdb.core.support.declarations import Declared, choice, flag, folder, number, thing, unnamed

@@ -13,7 +13,8 @@ from collections.abc import Mapping, Sequence
 from decimal import Decimal
 from typing import NamedTuple, NoReturn
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.errors.statements import (
     CannotCoerce,
     DatatypeMismatch,
@@ -403,7 +404,7 @@ def _by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None
     if target.form not in OBJECT_NAMES or source.form or source.kind not in (Kind.INT, Kind.TEXT):
         return None
     if is_untyped(expression):
-        expression = replace(expression, is_untyped=False)   # type: ignore[call-arg]
+        expression = replace(expression, is_untyped=False)
     if source.kind is Kind.TEXT:
         expression = plan.Call(OID, target.form, (expression,))
     return plan.Call(target, target.form, (expression if expression.type == OID else plan.Cast(OID, expression),))

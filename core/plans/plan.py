@@ -21,8 +21,8 @@ from enum import StrEnum
 from itertools import count
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.core._ext.values.field_path import EQUAL
+from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import BOOL, Type, Value
 
 # Scan outputs that are not stored columns: the row's encoded primary key, and its record (the other columns in their
@@ -42,15 +42,13 @@ class Part:
 
 # -------------------------------------------------------------------- expressions
 
-@dataclass(frozen=True, slots=True)
-class Expression(Part):
+class Expression(Part, PublicStruct, frozen=True):
     """Has a type; may be evaluated for a row."""
 
     type: Type
 
 
-@dataclass(frozen=True, slots=True)
-class Literal(Expression):
+class Literal(Expression, frozen=True):
     value: Value
     is_untyped: bool = False             # a quoted string without a type, which its context decides
 
@@ -59,18 +57,26 @@ class Literal(Expression):
         return hash((self.type, repr(self.value)))
 
 
-@dataclass(frozen=True, slots=True)
-class Parameter(Expression):
+class Parameter(Expression, frozen=True):
     index: int                           # from 0
     is_untyped: bool = False             # passed as str or None: its context decides the type
 
 
-@dataclass(frozen=True, slots=True)
-class Column(Expression):
+class Column(Expression, frozen=True):
     """An output of a node, by its number; in a correlated subquery, of a node outside of it."""
 
     id: int
-    name: str = field(default="", compare=False)             # for EXPLAIN and messages only
+    name: str = ""                       # for EXPLAIN and messages only; not compared
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Column):
+            return NotImplemented
+        return self.id == other.id and (self.type is other.type or self.type == other.type)
+
+    __ne__ = object.__ne__               # the negation of __eq__; Struct's own would compare all fields
+
+    def __hash__(self) -> int:
+        return self.id
 
 
 _numbers = count(1 << 32)
@@ -81,8 +87,7 @@ def extra_column(type_: Type, name: str = "") -> Column:
     return Column(type_, next(_numbers), name)
 
 
-@dataclass(frozen=True, slots=True)
-class Call(Expression):
+class Call(Expression, frozen=True):
     """A scalar function or operator of core/functions: `name` with arguments already converted to what the
     chosen overload takes. Also "and", "or", "not", "is null", "in" (first argument in the others)."""
 
@@ -90,16 +95,14 @@ class Call(Expression):
     arguments: tuple[Expression, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Cast(Expression):
+class Cast(Expression, frozen=True):
     """A conversion to `type`. An explicit one may lose data (text is cut to its length); an implicit one raises."""
 
     argument: Expression
     is_explicit: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Field(Expression):
+class Field(Expression, frozen=True):
     """The value at a path of names in a document; NULL if it is null or missing. With the type `any` or jsonb it may be
     any value. With another type, a value that does not have it raises FieldMismatch when it is read, and the statement
     must be planned again with `any`. `reading` says which values count as having the type
@@ -110,23 +113,20 @@ class Field(Expression):
     reading: int = EQUAL
 
 
-@dataclass(frozen=True, slots=True)
-class Case(Expression):
+class Case(Expression, frozen=True):
     """The value of the first branch whose condition is true, else the default."""
 
     branches: tuple[tuple[Expression, Expression], ...]
     default: Expression
 
 
-@dataclass(frozen=True, slots=True)
-class SortKey:
+class SortKey(PublicStruct, frozen=True):
     expression: Expression
     is_descending: bool = False
     nulls_first: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class AggregateCall(Expression):
+class AggregateCall(Expression, frozen=True):
     """Only as an item of Aggregate or, with a window around it, of Window. Of an ordered-set aggregate (WITHIN GROUP)
     the arguments are the direct ones, then the values that `order_by` sorts."""
 
@@ -151,8 +151,7 @@ class BoundKind(StrEnum):
     UNBOUNDED_FOLLOWING = "unbounded following"
 
 
-@dataclass(frozen=True, slots=True)
-class Frame:
+class Frame(PublicStruct, frozen=True):
     unit: FrameUnit
     start: BoundKind
     start_offset: Expression | None
@@ -161,8 +160,7 @@ class Frame:
     exclude: str = ""                                        # "", "current row", "group", "ties"
 
 
-@dataclass(frozen=True, slots=True)
-class WindowCall(Expression):
+class WindowCall(Expression, frozen=True):
     """Only as an item of Window."""
 
     call: AggregateCall                                      # or a pure window function by its name
@@ -181,8 +179,7 @@ class SubqueryKind(StrEnum):
     ROWS = "rows"                        # all rows, in their order, as an array of rows
 
 
-@dataclass(frozen=True, slots=True)
-class Subquery(Expression):
+class Subquery(Expression, frozen=True):
     kind: SubqueryKind
     plan: Node
     outputs: tuple[Column, ...]          # the columns of the plan that count, in order
@@ -192,13 +189,11 @@ class Subquery(Expression):
 
 # -------------------------------------------------------------------- nodes
 
-@dataclass(frozen=True, slots=True)
-class Node(Part):
+class Node(Part, PublicStruct, frozen=True):
     """Yields rows. Its outputs are the columns it lists and, unless stated otherwise, those of its input."""
 
 
-@dataclass(frozen=True, slots=True)
-class FieldSource:
+class FieldSource(PublicStruct, frozen=True):
     """A Field of the documents in a stored column, read without the rest of them."""
 
     stored: int
@@ -210,8 +205,7 @@ class FieldSource:
 Source = int | FieldSource               # id of a stored column in the catalog, ROW_KEY, or a field
 
 
-@dataclass(frozen=True, slots=True)
-class ScanColumn:
+class ScanColumn(PublicStruct, frozen=True):
     column: Column
     source: Source
 
@@ -222,8 +216,7 @@ class ScanColumn:
         return self.source
 
 
-@dataclass(frozen=True, slots=True)
-class Scan(Node):
+class Scan(Node, frozen=True):
     """All rows of a table. Which index or range is read is the executors' choice (core/query/planning/access.py)."""
 
     table: int
@@ -232,8 +225,7 @@ class Scan(Node):
     is_invokers: bool = False            # in the query of a view: it is read with the rights of the view's user
 
 
-@dataclass(frozen=True, slots=True)
-class ViewScan(Node):
+class ViewScan(Node, frozen=True):
     """All rows of a view, for a role that rules may concern: core/access/guard.py puts the view's query in its place.
     The source of a column is its position, from 1."""
 
@@ -242,8 +234,7 @@ class ViewScan(Node):
     as_of: Expression | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class RowsByKey(Node):
+class RowsByKey(Node, frozen=True):
     """The rows of a table at the ROW_KEYs of an array, in its order; missing rows are skipped. Only the row executor
     runs it."""
 
@@ -252,16 +243,14 @@ class RowsByKey(Node):
     keys: Expression
 
 
-@dataclass(frozen=True, slots=True)
-class Values(Node):
+class Values(Node, frozen=True):
     """Rows written out. No columns and one empty row: SELECT without FROM."""
 
     columns: tuple[Column, ...]
     rows: tuple[tuple[Expression, ...], ...]
 
 
-@dataclass(frozen=True, slots=True)
-class TableFunction(Node):
+class TableFunction(Node, frozen=True):
     """A function that yields rows: generate_series, unnest, jsonb_array_elements, ..."""
 
     name: str
@@ -270,28 +259,24 @@ class TableFunction(Node):
     ordinality: Column | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class VirtualTable(Node):
+class VirtualTable(Node, frozen=True):
     """Rows made from the catalog by name: information_schema and pg_catalog."""
 
     name: str
     columns: tuple[ScanColumn, ...]      # source: position of the column
 
 
-@dataclass(frozen=True, slots=True)
-class Filter(Node):
+class Filter(Node, frozen=True):
     input: Node
     condition: Expression
 
 
-@dataclass(frozen=True, slots=True)
-class Item:
+class Item(PublicStruct, frozen=True):
     column: Column
     expression: Expression
 
 
-@dataclass(frozen=True, slots=True)
-class Project(Node):
+class Project(Node, frozen=True):
     """Outputs are the items alone."""
 
     input: Node
@@ -306,8 +291,7 @@ class JoinKind(StrEnum):
     CROSS = "cross"
 
 
-@dataclass(frozen=True, slots=True)
-class Join(Node):
+class Join(Node, frozen=True):
     """Outputs are those of both. Lateral: the right side may name columns of the left."""
 
     kind: JoinKind
@@ -317,8 +301,7 @@ class Join(Node):
     is_lateral: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Aggregate(Node):
+class Aggregate(Node, frozen=True):
     """Outputs are keys and aggregates. `sets`: GROUPING SETS as positions of keys; None groups by all of them.
     No keys and no sets: one row, also for no input. `grouping`: (column, positions) for each grouping() call."""
 
@@ -329,16 +312,14 @@ class Aggregate(Node):
     grouping: tuple[tuple[Column, tuple[int, ...]], ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Window(Node):
+class Window(Node, frozen=True):
     """Adds a column for each item; expressions are WindowCalls."""
 
     input: Node
     items: tuple[Item, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Distinct(Node):
+class Distinct(Node, frozen=True):
     """One row of each group that is equal in `on` (None: in `columns`, which are all that count). With `on`, the first
     in the order given."""
 
@@ -348,14 +329,12 @@ class Distinct(Node):
     order_by: tuple[SortKey, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Sort(Node):
+class Sort(Node, frozen=True):
     input: Node
     keys: tuple[SortKey, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Limit(Node):
+class Limit(Node, frozen=True):
     """`with_ties`: also the rows equal to the last one in the order of the Sort below. `is_barrier`: it passes all
     rows, with an offset of 0, and only keeps conditions that may fail from the rows that its input hides."""
 
@@ -372,8 +351,7 @@ class SetKind(StrEnum):
     EXCEPT = "except"
 
 
-@dataclass(frozen=True, slots=True)
-class SetOperation(Node):
+class SetOperation(Node, frozen=True):
     """Outputs are `columns`; each side gives those listed for it, by position, of equal types."""
 
     kind: SetKind
@@ -385,8 +363,7 @@ class SetOperation(Node):
     right_columns: tuple[Column, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class CommonTable:
+class CommonTable(PublicStruct, frozen=True):
     """WITH: a query that its body may read any number of times. Recursive: `recursive` reads the rows of the step
     before through CommonScan of the same number, until it yields none."""
 
@@ -399,14 +376,12 @@ class CommonTable:
     is_materialized: bool | None = None                      # None: the executor decides
 
 
-@dataclass(frozen=True, slots=True)
-class With(Node):
+class With(Node, frozen=True):
     tables: tuple[CommonTable, ...]
     input: Node
 
 
-@dataclass(frozen=True, slots=True)
-class CommonScan(Node):
+class CommonScan(Node, frozen=True):
     """Reads a CommonTable; `columns` stand for its outputs, by position."""
 
     table: int
@@ -419,8 +394,7 @@ class LockWait(StrEnum):
     SKIP = "skip locked"
 
 
-@dataclass(frozen=True, slots=True)
-class RowLock:
+class RowLock(PublicStruct, frozen=True):
     """A lock on rows of one table. `key` is an output of the plan, the ROW_KEY of a scan. Shared: FOR SHARE."""
 
     table: int
@@ -428,16 +402,14 @@ class RowLock:
     is_shared: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class RowLocks:
+class RowLocks(PublicStruct, frozen=True):
     """SELECT ... FOR UPDATE; see core/query/changes/locking.py."""
 
     rows: tuple[RowLock, ...]
     wait: LockWait = LockWait.WAIT
 
 
-@dataclass(frozen=True, slots=True)
-class Query:
+class Query(PublicStruct, frozen=True):
     """A plan that yields a result: the columns in their order, with the names users see."""
 
     plan: Node
@@ -448,21 +420,18 @@ class Query:
 
 # -------------------------------------------------------------------- changes of rows
 
-@dataclass(frozen=True, slots=True)
-class Default(Expression):
+class Default(Expression, frozen=True):
     """DEFAULT in a list of values: the column's default. It cannot be part of a larger expression."""
 
 
-@dataclass(frozen=True, slots=True)
-class Assignment:
+class Assignment(PublicStruct, frozen=True):
     """A stored column gets the value of an expression over the outputs of the source, or its Default."""
 
     target: int
     expression: Expression
 
 
-@dataclass(frozen=True, slots=True)
-class Returning:
+class Returning(PublicStruct, frozen=True):
     """What a change returns for each affected row: expressions over the columns of `stored` (the new row; for a delete
     the old one) and the outputs of the source."""
 
@@ -471,8 +440,7 @@ class Returning:
     stored: tuple[ScanColumn, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class OnConflict:
+class OnConflict(PublicStruct, frozen=True):
     """What an insert does when a unique index already has the key. `index`: the id of that index (the table's id for
     its primary key); None: any. Without assignments it does nothing. The assignments and the condition may refer to
     `existing`, the stored row, and `proposed`, the row that was to be inserted."""
@@ -484,16 +452,14 @@ class OnConflict:
     condition: Expression | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class ViewCheck:
+class ViewCheck(PublicStruct, frozen=True):
     """WITH CHECK OPTION: the condition of a view, over stored columns by their ids, is true for each new row."""
 
     view: str
     condition: Expression
 
 
-@dataclass(frozen=True, slots=True)
-class PolicyCheck:
+class PolicyCheck(PublicStruct, frozen=True):
     """Row security refuses a change with `message` unless the condition, over stored columns by their ids, is true:
     for the new row of an "insert" or "update", or for the row that ON CONFLICT or MERGE is about to "update" or
     "delete"."""
@@ -504,8 +470,7 @@ class PolicyCheck:
     message: str
 
 
-@dataclass(frozen=True, slots=True)
-class Insert:
+class Insert(PublicStruct, frozen=True):
     """Rows of `source` into a table. Columns without an assignment get their default. `view`: the one that the
     statement names instead of the table, if rules may concern its role; `source` then lacks the view's conditions."""
 
@@ -519,8 +484,7 @@ class Insert:
     policies: tuple[PolicyCheck, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Update:
+class Update(PublicStruct, frozen=True):
     """`source` yields ROW_KEY of each row to change as `key`, and what the assignments name."""
 
     table: int
@@ -533,8 +497,7 @@ class Update:
     policies: tuple[PolicyCheck, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Delete:
+class Delete(PublicStruct, frozen=True):
     table: int
     source: Node
     key: Column
@@ -549,8 +512,7 @@ class MergeAction(StrEnum):
     NOTHING = "nothing"
 
 
-@dataclass(frozen=True, slots=True)
-class MergeClause:
+class MergeClause(PublicStruct, frozen=True):
     """WHEN: the first clause whose condition is true says what happens to a row of the source."""
 
     is_matched: bool
@@ -559,8 +521,7 @@ class MergeClause:
     assignments: tuple[Assignment, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Merge:
+class Merge(PublicStruct, frozen=True):
     """`source` is the source of MERGE joined to the target; `key` is NULL where there is no match."""
 
     table: int
@@ -573,8 +534,7 @@ class Merge:
 Change = Insert | Update | Delete | Merge
 
 
-@dataclass(frozen=True, slots=True)
-class Step:
+class Step(PublicStruct, frozen=True):
     """A change, or a query with locks, that runs before the statement containing it. Its result becomes that
     statement's parameter number `parameter`: the value of its single row, or with `is_array` those of all rows. If
     `parameter` is None, a CommonScan of `table` reads the rows."""
@@ -586,8 +546,7 @@ class Step:
     is_array: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Steps:
+class Steps(PublicStruct, frozen=True):
     """WITH moved AS (DELETE ... RETURNING *) INSERT ...; UPDATE ... WHERE id = (SELECT ... FOR UPDATE)"""
 
     before: tuple[Step, ...]

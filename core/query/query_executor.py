@@ -9,8 +9,10 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.core import context
-from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.rows.row_operators import TooManyRows
 from phantomdb.core.errors.statements import FeatureNotSupported, NumericTooWide
 from phantomdb.core.plans import plan
@@ -30,8 +32,7 @@ T = TypeVar("T")
 Row = tuple[Any, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Profile:
+class Profile(Struct, frozen=True):
     """The profile of one run of a query: the counts of the row executor's operators, or DuckDB's report."""
 
     query: plan.Query

@@ -18,7 +18,8 @@ from collections.abc import Callable, Iterable, Iterator
 from operator import itemgetter
 from typing import Any, TypeVar
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.errors.statements import OutOfQueryMemory
 
 T = TypeVar("T")
@@ -28,8 +29,7 @@ FEW_ROWS = 10_000                        # up to this limit, a sort keeps only t
 PARTS = 16
 
 
-@dataclass(frozen=True, slots=True)
-class Workspace:
+class Workspace(Struct, frozen=True):
     """The budget of one sort or grouping. `folder` None: the system's folder for temporary files."""
 
     memory_bytes: int = 128 << 20

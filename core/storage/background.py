@@ -19,7 +19,8 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.storage.compaction import Cancel, CompactionCancelled, RateLimiter, write_tables
 from phantomdb.core._ext.storage.control import COMPACT, FLUSH, LOG, STOP
 from phantomdb.core._ext.storage.handover import hand_over

@@ -15,7 +15,8 @@ import os
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.storage.files import CREATE, READ, FileSystem, PosixFileSystem
 from phantomdb.core.errors import FileAlreadyExists, StorageError
 from phantomdb.core.storage import stored_options

@@ -20,7 +20,8 @@ import contextlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.storage.control import COMPACT
 from phantomdb.core._ext.storage.ingest import IngestWriter
 from phantomdb.core._ext.storage.table_writer import write_table

@@ -32,7 +32,8 @@ from binascii import a2b_base64, b2a_base64
 from collections.abc import Callable, Collection, Iterator
 from typing import Any, TypeVar
 
-from phantomdb.core._ext.dataclass import fields, replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.storage.files import CREATE, WRITE, File, FileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core.errors import (
@@ -111,7 +112,7 @@ class _Invalid(Exception):
     """The problem with a record. It becomes a CorruptionError once the file and the offset are known."""
 
 
-_TABLE_FIELDS = tuple(item.name for item in fields(TableMeta))
+_TABLE_FIELDS = TableMeta.__struct_fields__
 _KEY_FIELDS = ("smallest", "largest")
 _NUMBER_FIELDS = tuple(name for name in _TABLE_FIELDS if name not in (*_KEY_FIELDS, "value_files"))
 _OPTIONAL_FIELDS = {"base_ts": 0}          # omitted when they have this value
@@ -209,7 +210,7 @@ def _decode_table(value: Any, _what: str) -> TableMeta:
 
 def decode_edit(value: Any) -> Edit:
     """The inverse of encode_edit, for untrusted data."""
-    data = _object(value, [item.name for item in fields(Edit)], "an edit")
+    data = _object(value, Edit.__struct_fields__, "an edit")
     result: dict[str, Any] = {name: _unsigned(data[name], name) for name in _COUNTERS if name in data}
     if "added" in data:
         result["added"] = _list(data["added"], _decode_table, "added")

@@ -29,7 +29,8 @@ from bisect import bisect_right
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Literal
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.options import Options
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.tree import Level, Levels, TableMeta, ValueFileMeta, level_bytes, overlapping, total_bytes
@@ -38,8 +39,7 @@ Kind = Literal["level0", "level", "trivial_move", "rewrite"]
 Range = tuple[bytes | None, bytes | None]                # start inclusive, stop exclusive, None = open
 
 
-@dataclass(frozen=True, slots=True)
-class Compaction:
+class Compaction(Struct, frozen=True):
     """The work of one compaction: merge `inputs`, write tables of `output_level`, and swap them in one Edit."""
 
     kind: Kind
@@ -69,8 +69,7 @@ class Compaction:
         return max(table.largest for table in self.tables if table.level == self.input_level)
 
 
-@dataclass(frozen=True, slots=True)
-class Shape:
+class Shape(Struct, frozen=True):
     """The base level, and how many bytes each level may hold before some of its data must move down."""
 
     base_level: int

@@ -11,9 +11,9 @@ import contextlib
 import fcntl
 import os
 import shutil
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.folders import take
 from phantomdb.core.errors import DatabaseLocked, FileMissing
 from phantomdb.core.storage.file_names import CURRENT, LOCK, is_ours, numbered

@@ -19,8 +19,10 @@ import contextlib
 import os
 import struct
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
+
+from msgspec import Struct, field
+from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.compaction import write_tables
 from phantomdb.core._ext.storage.constants import KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
@@ -78,8 +80,7 @@ def repair(directory: str | os.PathLike[str], progress: Progress | None = None,
         lock.release()
 
 
-@dataclass
-class _SalvagedManifest:
+class _SalvagedManifest(Struct, dict=True):
     """The combined content of all readable manifests, used if none is complete."""
 
     database_id: str | None = None

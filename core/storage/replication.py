@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.storage.replication import Replica, newest_entry
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.file_names import REPLACE

@@ -11,9 +11,9 @@ import os
 import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import ClockWasAhead, NodeFolder, PhantomError
 from phantomdb.core.options import STORED, Options, StoredValue

@@ -12,7 +12,8 @@ import threading
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.storage.control import EngineControl
 from phantomdb.core._ext.storage.engine import DURABILITIES, Engine
 from phantomdb.core._ext.storage.files import BridgedFileSystem, PosixFileSystem
@@ -103,7 +104,7 @@ class StoreFiles:
             self._require_no_files()
             self.manifest, tree = Manifest.create(self.file_system, self.directory, options, options.partitions or 1)
         self.format = check_format(self.file_system, self.directory)
-        self.options = options = replace(options, partitions=self.manifest.partitions)
+        self.options = options = options.with_values({"partitions": self.manifest.partitions})
         self.transaction_bytes = options.transaction_bytes
         self._require_files(tree)
         last_ts = tree.last_ts

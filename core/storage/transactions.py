@@ -19,7 +19,8 @@ from contextlib import contextmanager
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self, TypeVar, get_args
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace, set_closed_error
 from phantomdb.core.errors import InvalidArgument, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks import LockTable
@@ -57,8 +58,7 @@ def _is_timeout(conflict: RetryableConflict) -> bool:
     return getattr(conflict, "sqlstate", None) == "55P03"
 
 
-@dataclass(slots=True, eq=False)
-class LockHolder:
+class LockHolder(Struct, eq=False):
     """A transaction as the lock table sees it. It is a separate object to avoid a reference cycle between transaction
     and keyspace: so an abandoned transaction ends at once, and not when the garbage collector runs."""
 

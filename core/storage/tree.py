@@ -20,12 +20,13 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass, fields, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.core.errors import CorruptionError
 
 
-@dataclass(frozen=True, slots=True)
-class TableMeta:
+class TableMeta(Struct, frozen=True):
     """The facts about a table that are known without opening it."""
 
     number: int
@@ -75,8 +76,7 @@ Level = tuple[TableMeta, ...]
 Levels = tuple[Level, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class ValueFileMeta:
+class ValueFileMeta(Struct, frozen=True):
     """A value file. `total_bytes` have entered tables since its creation; `garbage_bytes` of them have left again."""
 
     number: int
@@ -89,8 +89,7 @@ class ValueFileMeta:
                                   f"{self.total_bytes}")
 
 
-@dataclass(frozen=True, slots=True)
-class LogStart:
+class LogStart(Struct, frozen=True):
     """The start of a replicated database's log, for consensus: earlier entries exist in tables only."""
 
     index: int                           # of the last entry before the start
@@ -98,8 +97,7 @@ class LogStart:
     mark: bytes = b""
 
 
-@dataclass(frozen=True, slots=True)
-class Edit:
+class Edit(Struct, frozen=True):
     """One atomic change. A table that is in both `removed` and `added` moves to another level."""
 
     added: tuple[TableMeta, ...] = ()
@@ -119,8 +117,7 @@ class Edit:
     node_state: bytes | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Tree:
+class Tree(Struct, frozen=True):
     """All partitions, the counters and the value files."""
 
     partitions: tuple[Levels, ...]
@@ -230,7 +227,7 @@ class Tree:
 
 _COUNTERS = ("next_file_number", "last_ts", "gc_floor_ts", "first_log_segment")
 # If one of the two classes lacked a counter, it would be lost silently.
-assert set(_COUNTERS) <= {item.name for item in fields(Tree)} & {item.name for item in fields(Edit)}
+assert set(_COUNTERS) <= set(Tree.__struct_fields__) & set(Edit.__struct_fields__)
 
 
 def arrange(depth: int, tables: Iterable[TableMeta]) -> Level:

@@ -10,9 +10,9 @@ fields, so they cannot disagree. dataclasses.replace makes a changed copy and ch
 from __future__ import annotations
 
 import math
+from dataclasses import Field, field, fields
 from typing import Any, ClassVar
 
-from phantomdb.core._ext.dataclass import Field, field, fields
 from phantomdb.core.errors import InvalidArgument
 
 

@@ -19,7 +19,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct
+from msgspec.structs import astuple
+
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.rows.row_format import ColumnIndex
 from phantomdb.core._ext.rows.write_rules import ReferenceRule
@@ -198,8 +200,7 @@ def reference_of(rows: RowTransaction, table: Table, key: ForeignKey) -> Referen
     return reference
 
 
-@dataclass(frozen=True, slots=True)
-class Orphan:
+class Orphan(Struct, frozen=True):
     """A row that had no parent when it was written."""
 
     table: int
@@ -214,15 +215,23 @@ class Orphan:
             reference_of(rows, *foreign_key).verify_orphan(rows.transaction.core, rows, self.row_key)
 
 
-@dataclass(frozen=True, slots=True)
-class Departure:
+class Departure(Struct, frozen=True):
     """Values that no longer belong to a parent; `became`: the values that replaced them in that row."""
 
     table: int                       # of the children
     name: str                        # of the foreign key
     parent_key: bytes
-    values: tuple[Value, ...] = field(compare=False)
-    became: tuple[Value, ...] | None = field(compare=False)
+    values: tuple[Value, ...]
+    became: tuple[Value, ...] | None
+
+    def __eq__(self, other: object) -> bool:
+        """By the parent's key: the values need not be hashable."""
+        return isinstance(other, Departure) and astuple(self)[:3] == astuple(other)[:3]
+
+    __ne__ = object.__ne__
+
+    def __hash__(self) -> int:
+        return hash(astuple(self)[:3])
 
     def constraint(self, rows: RowTransaction) -> tuple[Table, ForeignKey] | None:
         return _find_key(rows, self.table, self.name)
@@ -234,8 +243,7 @@ class Departure:
 
 # -------------------------------------------------------------------- unique keys
 
-@dataclass(frozen=True, slots=True)
-class SharedKey:
+class SharedKey(Struct, frozen=True):
     """A key of a deferrable unique index that another row had, too, when it was written."""
 
     table: int

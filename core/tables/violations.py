@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.values.document import encode, to_json_text
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import ForeignKey, Index, Table

@@ -29,8 +29,11 @@ from enum import IntEnum
 from importlib import import_module
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct
+from msgspec.structs import astuple, replace
+
 from phantomdb.core._ext.values import objects as _objects
+from phantomdb.core.support.structs import IgnoresLastField, PublicStruct
 
 MAX_DECIMAL_PRECISION = 1000             # declared; as PostgreSQL
 MAX_TEXT_LENGTH = 10_485_760             # declared, in characters; as PostgreSQL
@@ -151,8 +154,7 @@ def is_uuid(value: object) -> bool:
     return uuid_type is not None and isinstance(value, uuid_type)
 
 
-@dataclass(frozen=True, slots=True)
-class Enumeration:
+class Enumeration(IgnoresLastField, PublicStruct, frozen=True):
     """CREATE TYPE name AS ENUM (labels): a catalog object, and part of the type of its values. The values are texts;
     the plan builder makes them sort in the order of the labels (core/functions/enumerations.py)."""
 
@@ -160,11 +162,10 @@ class Enumeration:
     schema: int
     name: str
     labels: tuple[str, ...] = ()
-    comment: str = field(default="", compare=False)
+    comment: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Composite:
+class Composite(IgnoresLastField, PublicStruct, frozen=True):
     """The fields of a row that is one value (core/values/records.py). CREATE TYPE name AS (fields) makes a
     catalog object of it. The rows of a table or view have its id and name, and other rows the id 0."""
 
@@ -173,11 +174,13 @@ class Composite:
     name: str
     names: tuple[str, ...]
     types: tuple[Type, ...]
-    comment: str = field(default="", compare=False)
+    comment: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Type:
+_hash_of_fields = Struct.__hash__
+
+
+class Type(PublicStruct, frozen=True, cache_hash=True):
     """A kind and its parameters. Use the constants and functions below."""
 
     kind: Kind
@@ -193,7 +196,20 @@ class Type:
     composite: Composite | None = None   # text of the form "record": its fields
     # The name of a type of PostgreSQL that has the same values and operations here: "json", "oid", "varchar" without a
     # length, ... Only clients see it (core/catalog/system/types.py).
-    alias: str = field(default="", compare=False)
+    alias: str = ""
+
+    # As IgnoresLastField, but quicker: planning compares and hashes types all the time.
+    def __eq__(self, other: object) -> bool:
+        if self is other:
+            return True
+        if not isinstance(other, Type):
+            return NotImplemented
+        return self.kind == other.kind and self.bits == other.bits and astuple(self)[:-1] == astuple(other)[:-1]
+
+    __ne__ = object.__ne__
+
+    def __hash__(self) -> int:
+        return _hash_of_fields(replace(self, alias="") if self.alias else self)
 
     @property
     def aliases(self) -> str:

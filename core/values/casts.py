@@ -16,8 +16,9 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
+from msgspec.structs import replace
+
 from phantomdb.core import context
-from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.rows.row_expressions import Strict
 from phantomdb.core.errors.statements import (
     CannotCoerce,

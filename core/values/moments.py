@@ -11,8 +11,9 @@ import re
 from decimal import Decimal
 from typing import Any
 
+from msgspec import Struct
+
 from phantomdb.core import context
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
     InvalidDatetime,
@@ -47,8 +48,7 @@ _FIELD = pattern(r"""
     """, re.VERBOSE | re.ASCII)
 
 
-@dataclass(slots=True)
-class _Parts:
+class _Parts(Struct):
     year: int | None = None
     month: int | None = None
     day: int | None = None

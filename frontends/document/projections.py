@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expressions.base import Evaluate, Variables, fail, is_true, need_room, size_of
@@ -22,8 +23,7 @@ Specification = Mapping[str, Any] | Sequence[str]
 KEEP, DROP = "keep", "drop"
 
 
-@dataclass(slots=True)
-class Node:
+class Node(Struct):
     """What to do with a field: KEEP, DROP, a computed value, or a node for each of its members."""
 
     members: dict[str, Node] = field(default_factory=dict)
@@ -255,8 +255,7 @@ def trees(reader: Reader) -> tuple[Node, bool]:
     return tree, is_inclusive
 
 
-@dataclass(frozen=True, slots=True)
-class Projection:
+class Projection(Struct, frozen=True):
     """A checked projection of find()."""
 
     tree: Node

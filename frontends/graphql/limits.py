@@ -12,15 +12,14 @@ from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.core._ext.dataclass import dataclass
+from phantomdb.plugin.frontend import PublicStruct
 
 ASSUMED_ROWS = 100
 TOO_DEEP, TOO_MANY_FIELDS, TOO_COSTLY = "query_too_deep", "too_many_fields", "query_too_costly"
 PAGE_TOO_LARGE, TOO_MANY_ROWS = "page_too_large", "too_many_rows"
 
 
-@dataclass(frozen=True, slots=True)
-class Limits:
+class Limits(PublicStruct, frozen=True):
     """Of each request of a session; None: no limit. Set GraphqlSession.limits."""
 
     text_bytes: int | None = 1 << 20         # of the document                         document_too_large

@@ -10,7 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.frontends.sql import settings
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -32,8 +33,7 @@ Columns = tuple[tuple[str, ...], tuple[Type, ...]]           # names and types
 _WRAPPERS = ("ExplainStmt", "DeclareCursorStmt", "CreateTableAsStmt")        # their "query" is a statement
 
 
-@dataclass(frozen=True, slots=True)
-class Description:
+class Description(Struct, frozen=True):
     """`parameters`: the types of $1, $2, ... `columns` None: it gives no rows. `bound`: its plan in that `scope` of
     the session, if it has one."""
 

@@ -5,7 +5,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.extensions import with_named_subscripts
 from phantomdb.frontends.sql.syntax.lifting import Template
@@ -26,8 +27,7 @@ CACHED_CHARACTERS = 100_000              # of a text; longer ones are not kept, 
 FastStatements = Bounded[Any, FastStatement]
 
 
-@dataclass(frozen=True, slots=True)
-class BoundStatement:
+class BoundStatement(Struct, frozen=True):
     """A statement ready to run."""
 
     statement: plan.Statement

@@ -15,7 +15,8 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
 from phantomdb.plugin.access import Role
 from phantomdb.plugin.errors import (
@@ -192,8 +193,7 @@ def _default_isolation(session: Session, value: str) -> None:
 
 # -------------------------------------------------------------------- the table
 
-@dataclass(frozen=True, slots=True)
-class Setting:
+class Setting(Struct, frozen=True):
     default: str
     check: Check
     meaning: str

@@ -13,7 +13,8 @@ from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.datatypes import is_built_in
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of

@@ -13,12 +13,13 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
+from msgspec.structs import replace
+
 import phantomdb
 from phantomdb.cli.drawing import shown
 from phantomdb.cli.exit_status import EXIT_FAILED, fail
 from phantomdb.cli.output import print_table, row_progress
 from phantomdb.cli.targets import opened
-from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.files.export import PACKED, appearing, packing, write_named
 from phantomdb.core.files.files import FileFormat

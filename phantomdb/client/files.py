@@ -13,6 +13,8 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, TypeVar
 
+from msgspec.structs import asdict
+
 from phantomdb.client.connection import Connection, Message
 from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core._ext.text import sql_text
@@ -228,8 +230,8 @@ async def import_(connection: Connection, file: IO[bytes], job: importing.Import
     """Like `phantomdb import`; sets job.name to the table's actual name."""
     from phantomdb.core.files import importing
     started = time.perf_counter()
-    form = {name: getattr(job.form, name) for name in job.form.__slots__}
-    sent = {name: getattr(job, name) for name in job.__slots__} | {
+    form = asdict(job.form)
+    sent = asdict(job) | {
         "path": "", "form": form, "name": [job.name.schema, job.name.name]}
     answer: Any = Imported.of(await with_upload(connection, [file],
                                                 lambda number, _: connection.call("import", number, sent), report))
@@ -240,6 +242,6 @@ async def import_(connection: Connection, file: IO[bytes], job: importing.Import
 
 async def export(connection: Connection, what: str, file: IO[bytes], form: FileFormat) -> int:
     """Writes the rows of a table or a query, and returns their number."""
-    copied = Copied.of(await connection.call("export", what, {name: getattr(form, name) for name in form.__slots__}))
+    copied = Copied.of(await connection.call("export", what, asdict(form)))
     await _download(connection, copied.file, file)
     return copied.row_count

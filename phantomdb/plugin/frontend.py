@@ -8,5 +8,6 @@ __all__, __getattr__ = publish(globals(), {
     "phantomdb.core.frontends.services": "Inliner, Interpreter, Validator, service",
     "phantomdb.core.support.bounded": "Bounded",
     "phantomdb.core.support.hints": "lead as add_hints",
+    "phantomdb.core.support.structs": "PublicStruct",
     "phantomdb.core.version": "__version__",
 })

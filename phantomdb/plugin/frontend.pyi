@@ -7,9 +7,10 @@ from phantomdb.core.frontends.interfaces import (
 from phantomdb.core.frontends.services import Inliner, Interpreter, Validator, service
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.hints import lead as add_hints
+from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.version import __version__
 
 __all__ = [
     "Bounded", "Connection", "Conversation", "Frontend", "Greeting", "Host", "HostedFrontend", "Inliner",
-    "Interpreter", "RequestKind", "Scram", "Validator", "WireFrontend", "__version__", "add_hints", "frontend",
-    "installed", "service"]
+    "Interpreter", "PublicStruct", "RequestKind", "Scram", "Validator", "WireFrontend", "__version__", "add_hints",
+    "frontend", "installed", "service"]

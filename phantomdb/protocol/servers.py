@@ -11,7 +11,9 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Literal
 from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 
-from phantomdb.core._ext.dataclass import dataclass, field, replace
+from msgspec import Struct, field
+from msgspec.structs import replace
+
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.roles import AnyRole, claims_text, role_named
 from phantomdb.protocol.errors import ConnectionLost
@@ -23,8 +25,7 @@ Reading = Literal["leader", "nearest"]
 READINGS: tuple[Reading, ...] = ("leader", "nearest")
 
 
-@dataclass(frozen=True, slots=True)
-class Server:
+class Server(Struct, frozen=True):
     """`key` is the server's public key, for encrypted connections."""
 
     address: Address
@@ -99,8 +100,7 @@ class Servers:
         return leader
 
 
-@dataclass(frozen=True, slots=True)
-class Target:
+class Target(Struct, frozen=True):
     """All that a client needs to connect. `options` are further fields of `hello`."""
 
     servers: Servers

@@ -1,7 +1,8 @@
 """The options of a server; `phantomdb serve` has a flag for each."""
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import dataclass
+from dataclasses import dataclass
+
 from phantomdb.core.support.declarations import Declared, flag, folder, number, text, texts
 
 _DAY_S = 86_400.0

@@ -15,10 +15,10 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
-from phantomdb.core._ext.dataclass import replace
 from phantomdb.core._ext.spread.state import ROOM, keep_versions, oldest_snapshot
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.spread.participant import Participant

@@ -13,6 +13,7 @@ from typing import Any
 import lz4.block
 import mmh3
 import pytest
+from msgspec.structs import fields
 
 import phantomdb
 from phantomdb.core.storage.tree import Edit, TableMeta
@@ -285,7 +286,7 @@ def test_stored_options(folder: Path) -> None:
 def test_the_page_names_every_field_of_the_manifest() -> None:
     page = PAGE.read_text("utf-8")
     section = page[page.index("## Manifest"):page.index("## Log segment")]
-    missing = [item.name for kind in (Edit, TableMeta) for item in dataclasses.fields(kind)
+    missing = [item.name for kind in (Edit, TableMeta) for item in fields(kind)
                if f"`{item.name}`" not in section]
     assert not missing
 

@@ -52,8 +52,7 @@ def test_only_the_listed_modules_import_more_than_the_interface() -> None:
     for path in sources("frontends"):
         parts = ("phantomdb", *path.relative_to(ROOT).with_suffix("").parts)
         found |= {(".".join(parts), module) for module in IMPORT.findall(path.read_text("utf-8"))
-                  if not module.startswith(("phantomdb.plugin", ".".join(parts[:3])))
-                  and not module.endswith("_ext.dataclass")}
+                  if not module.startswith(("phantomdb.plugin", ".".join(parts[:3])))}
     importers = {importer for importer, _ in found}
     assert importers <= {line.split()[0] for line in listed}
     assert all(importer.startswith("phantomdb.frontends.document.") for importer in importers)

@@ -5,7 +5,6 @@ any, Hypothesis makes rows of arguments; both sides compute them. Casts that are
 """
 from __future__ import annotations
 
-import dataclasses
 import datetime
 import itertools
 import math
@@ -18,6 +17,7 @@ import pyarrow as pa
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import QueryError
@@ -335,7 +335,7 @@ def test_forms_of_literals_agree(name: str, types: tuple[Type, ...], constant: A
                                  vector: Vector) -> None:
     """Units, templates and numbers of digits that are known when the form is written, in two zones."""
     resolved = registry.resolve(name, types)
-    statement_context = dataclasses.replace(NOW, timezone=zone)
+    statement_context = replace(NOW, timezone=zone)
 
     @settings(max_examples=2, deadline=None, database=None)
     @given(st.lists(st.tuples(values_of(types[1 - place])), min_size=1, max_size=ROWS_MAX))
@@ -363,7 +363,7 @@ EDGES = st.one_of(_MOMENTS, st.datetimes(datetime.datetime(2024, 3, 31), datetim
     (TIMESTAMPTZ, TIMESTAMP), (TIMESTAMPTZ, DATE), (TIMESTAMPTZ, TIME), (TIMESTAMPTZ, TEXT), (TIMESTAMP, TIMESTAMPTZ)])
 def test_clocks_of_zones_agree(source: Type, target: Type, zone: str, vector: Vector) -> None:
     """Moments on whichever side of a change of the clock; what leaves the years 1 to 9999 is an error."""
-    statement_context = dataclasses.replace(NOW, timezone=zone)
+    statement_context = replace(NOW, timezone=zone)
 
     @settings(max_examples=20 * EXAMPLES, deadline=None, database=None)
     @given(st.lists(st.tuples(EDGES), min_size=1, max_size=ROWS_MAX))

@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Bound, Partitioning

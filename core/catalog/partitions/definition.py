@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.definition import views_over
 from phantomdb.core.catalog.dependencies import columns_of, drop_relations, parts

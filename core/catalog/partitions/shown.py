@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import TypeVar
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import (

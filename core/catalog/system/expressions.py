@@ -255,7 +255,7 @@ class _Writer:
                 arguments = tuple(map(_as_varchar, arguments))
             return f"{name.upper()}({self.listed(arguments)})"
         if name == "extract" and isinstance(field := arguments[0], plan.Literal) and str(field.value).isalpha():
-            return f"EXTRACT({field.value} FROM {self.plain(arguments[1])})"
+            return f"EXTRACT({field.value!s} FROM {self.plain(arguments[1])})"
         if name in OBJECT_NAMES:
             return self.object_name(call)
         if name == "nextval" and (sequence := self.sequence(arguments[0])) is not None:

@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from functools import cached_property, lru_cache
 from typing import TypeVar
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.objects import (
@@ -38,8 +39,7 @@ __all__ = ["OWNER", "Constraint", "Directory", "IndexEntry", "TriggerEntry", "di
 T = TypeVar("T")
 
 
-@dataclass(frozen=True, slots=True)
-class IndexEntry:
+class IndexEntry(Struct, frozen=True):
     """An index; that of a primary key is described as one, too. `parent`: the oid of the partitioned table's index
     that it is part of."""
 
@@ -49,8 +49,7 @@ class IndexEntry:
     parent: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Constraint:
+class Constraint(Struct, frozen=True):
     """Any constraint of a table or domain. `kind`: as in pg_constraint.contype. `index`: the oid of the index behind
     it. `parent`: the oid of the partitioned table's constraint that it is inherited from."""
 
@@ -73,8 +72,7 @@ class Constraint:
         return (False, False) if isinstance(item, Check) else (item.is_deferrable, item.is_deferred)
 
 
-@dataclass(frozen=True, slots=True)
-class TriggerEntry:
+class TriggerEntry(Struct, frozen=True):
     oid: int
     table: Table
     trigger: Trigger

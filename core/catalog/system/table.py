@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from operator import attrgetter
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Column, Table
 from phantomdb.core.catalog.system.objects import Directory, directory
@@ -21,8 +22,7 @@ from phantomdb.core.catalog.system.types import COLUMN_TYPES
 from phantomdb.core.values import Kind, Type, Value
 
 
-@dataclass(frozen=True, slots=True)
-class VirtualContext:
+class VirtualContext(Struct, frozen=True):
     """What the rows are computed from: the catalog as the statement sees it, the name of the session's database, and
     the columns shown for a table (for a collection, its known fields)."""
 
@@ -40,8 +40,7 @@ Row = Mapping[str, Any]
 _Maker = Callable[[VirtualContext], Iterable[Row]]
 
 
-@dataclass(frozen=True, slots=True)
-class VirtualTable:
+class VirtualTable(Struct, frozen=True):
     """`name`: with its schema. `defaults`: of each column."""
 
     name: str

@@ -12,10 +12,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
-from dataclasses import dataclass
 from functools import cached_property, partial
 from typing import IO, Any
 from urllib.parse import quote
+
+from msgspec import Struct
 
 from phantomdb.core.errors.statements import AmbiguousFile, BadFileFormat, InvalidParameterValue
 from phantomdb.core.files import files
@@ -37,8 +38,7 @@ SAMPLED_ROWS, SAMPLED_BYTES = 3, 16 << 20        # a sample has that many rows, 
 Option = Callable[[str, str], str]
 
 
-@dataclass(frozen=True, slots=True)
-class Form:
+class Form(Struct, frozen=True):
     """The user's options for a file; None: detect it."""
 
     kind: str | None = None

@@ -12,7 +12,8 @@ import datetime
 import re
 import unicodedata
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 SPACES = " \u00a0\u202f\u2009"
 _MINUS = str.maketrans({"\u2212": "-"})
@@ -176,8 +177,7 @@ def month_first(text: str) -> str | None:
     return _moment(text, False)
 
 
-@dataclass(frozen=True, slots=True)
-class Spelling:
+class Spelling(Struct, frozen=True):
     """`option` and `value`: how a user selects it."""
 
     read: Callable[[str], str | None]

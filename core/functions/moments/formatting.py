@@ -11,7 +11,8 @@ from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from functools import lru_cache
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.errors.statements import InvalidDatetime
 from phantomdb.core.functions.format_patterns import Part, ordinal_suffix, parse
 from phantomdb.core.functions.moments import zones
@@ -36,8 +37,7 @@ def parts_of(template: str) -> tuple[Part, ...]:
     return parse(template, PATTERNS, has_modifiers=True)
 
 
-@dataclass(slots=True)
-class _Fields:
+class _Fields(Struct):
     year: int
     month: int
     day: int

@@ -13,7 +13,8 @@ import re
 from collections.abc import Sequence
 from datetime import UTC, date, datetime, timedelta
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.core.errors.statements import DatetimeOutOfRange, FeatureNotSupported, InvalidDatetime
 from phantomdb.core.functions.format_patterns import Part
 from phantomdb.core.functions.moments import zones
@@ -43,8 +44,7 @@ _FRACTIONS = {"MS": ("millisecond", 3), "US": ("microsecond", 6),
               **{f"FF{digits}": ("microsecond", digits) for digits in range(1, 7)}}
 
 
-@dataclass(slots=True)
-class _Fields:
+class _Fields(Struct):
     """The values of the fields. As in PostgreSQL, 0 means that the field is missing."""
 
     values: dict[str, int] = field(default_factory=dict)

@@ -13,7 +13,9 @@ from collections.abc import Callable
 from decimal import Decimal
 from functools import lru_cache
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidTextRepresentation,
@@ -33,8 +35,7 @@ _FLOAT_DIGITS = {32: 6, 64: 15}          # digits that a float certainly has
 _DATA = "0123456789.,+-"                 # characters that to_number() does not skip, unlike a currency sign
 
 
-@dataclass(slots=True)
-class _Template:
+class _Template(Struct):
     """A summary of the template."""
 
     parts: tuple[Part, ...]

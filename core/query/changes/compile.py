@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.rows.row_changes import OnConflict, RowChange, RowDelete, RowInsert, RowUpdate
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import PARAMETER, RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of

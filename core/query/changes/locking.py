@@ -14,7 +14,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range

@@ -14,7 +14,8 @@ from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core._ext.rows.row_expressions import (
     ColumnValue,
     Constant,
@@ -54,8 +55,7 @@ class Queries(Protocol):
                  consume: Callable[[Iterable[Row]], T]) -> T: ...
 
 
-@dataclass(frozen=True, slots=True)
-class ChangeProgram:
+class ChangeProgram(Struct, frozen=True):
     """A compiled change. Any thread may run it.
 
     Its expressions read a row that ends with the *tail* of a run: the parameters, and if it has `subqueries`, their

@@ -14,7 +14,8 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.query.copies.columns import (
     IDENTITY,
     ColumnKey,
@@ -37,8 +38,7 @@ STEP_KEYS = 50_000                   # changed rows that are in memory at a time
 LISTED_KEYS = 500                    # up to so many stand in the text of a DELETE, where all threads search for them
 
 
-@dataclass(slots=True)
-class LookupColumn:
+class LookupColumn(Struct):
     """The values of a column with the keys of their rows, for lookups.py. `values` is None if they cannot be kept."""
 
     timestamp: int

@@ -15,7 +15,8 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import Table
@@ -48,8 +49,7 @@ SAVE_S = 30.0
 STOP_S = 10.0
 
 
-@dataclass(slots=True)
-class _Demand:
+class _Demand(Struct):
     """What the queries of one table have needed."""
 
     scans: int = 0                                           # that no copy served, since the last one was begun

@@ -4,8 +4,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from msgspec.structs import astuple
+
 from phantomdb.core import context
-from phantomdb.core._ext.dataclass import fields
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind
@@ -89,8 +90,7 @@ def _aggregate(expression: plan.AggregateCall) -> str:
 
 def subqueries_in(node: plan.Node) -> Iterator[plan.Subquery]:
     """Those in the node's own expressions, not in its inputs."""
-    for item in fields(node):
-        value = getattr(node, item.name)
+    for value in astuple(node):
         if not isinstance(value, plan.Node):
             yield from _subqueries(value)
 
@@ -102,5 +102,4 @@ def _subqueries(value: Any) -> Iterator[plan.Subquery]:
         for part in value:
             yield from _subqueries(part)
     elif isinstance(value, (plan.Expression, plan.Item, plan.SortKey)):
-        for item in fields(value):
-            yield from _subqueries(getattr(value, item.name))
+        yield from _subqueries(astuple(value))

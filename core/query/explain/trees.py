@@ -10,7 +10,8 @@ import re
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.plans import plan
@@ -27,8 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import TableStore
 
 
-@dataclass(slots=True)
-class ExplainedNode:
+class ExplainedNode(Struct):
     """One node of the output. `time_ms`: of all loops, including the inputs."""
 
     name: str

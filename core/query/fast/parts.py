@@ -7,7 +7,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import is_immutable_cast
@@ -27,8 +28,7 @@ class NotFast(Exception):
     """The plan needs an executor."""
 
 
-@dataclass(slots=True)
-class SimpleScan:
+class SimpleScan(Struct):
     """A scan with conditions, an order and a limit. `sources` maps its columns to stored columns."""
 
     scan: plan.Scan

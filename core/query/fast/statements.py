@@ -19,8 +19,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
+from msgspec import Struct
+
 from phantomdb.core import context
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.statement_runs import ChangeRun, KeyRead, QueryRun, ReadRun, StatementRun, set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
@@ -77,8 +78,7 @@ class FastStatement(StatementRun):
 
 # -------------------------------------------------------------------- operands
 
-@dataclass(frozen=True, slots=True)
-class Operand:
+class Operand(Struct, frozen=True):
     """A value of a statement: parameter `index`, or the constant `value`, converted by `convert` if there is one."""
 
     index: int | None

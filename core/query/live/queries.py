@@ -26,7 +26,8 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.values import document
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.errors import PhantomError

@@ -11,7 +11,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from phantomdb.core._ext.dataclass import dataclass, field, replace
+from msgspec import Struct, field
+from msgspec.structs import replace
+
 from phantomdb.core.catalog.objects import ColumnStatistics, Index, IndexColumn, IndexState, Table
 from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.access_terms import Choice, Term, implied, terms
@@ -43,14 +45,12 @@ class NoFigures:
         return None
 
 
-@dataclass(slots=True)
-class Bound:
+class Bound(Struct):
     expression: plan.Expression
     is_inclusive: bool
 
 
-@dataclass(slots=True)
-class Access:
+class Access(Struct):
     """A range of the primary key (`index` None) or of an index; without `equal` and bounds it is the whole key. A
     Choice among `equal` makes a range for each of its values."""
 

@@ -19,7 +19,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.errors import PhantomError
@@ -33,8 +35,7 @@ MIRRORED = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _UNORDERED = (Kind.JSON, Kind.ARRAY, Kind.ANY)
 
 
-@dataclass(frozen=True, slots=True)
-class Choice(plan.Expression):
+class Choice(plan.Expression, frozen=True):
     """One of several values: those of `items`, or with `is_array` the elements of its only item. With `is_document`
     each is a JSON value, which an index may hold in several forms (`document_values`)."""
 
@@ -43,8 +44,7 @@ class Choice(plan.Expression):
     is_document: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Term:
+class Term(Struct, frozen=True):
     """`side`, an expression of the table in stored form, compared with `value`, which does not depend on the row.
     `path` leads into `side` if that is a JSON column. `is_element`: the term is about any element of the array
     `side`."""

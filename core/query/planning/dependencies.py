@@ -16,7 +16,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from phantomdb.core._ext.dataclass import fields, is_dataclass
+from msgspec import Struct
+from msgspec.structs import astuple
+
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, Table
@@ -207,9 +209,8 @@ def _inside(tree: Any) -> Iterator[_Restricted]:
     if isinstance(tree, tuple):
         for part in tree:
             yield from _scans(part, []) if isinstance(part, plan.Node) else _inside(part)
-    elif is_dataclass(tree) and not isinstance(tree, Type):
-        for item in fields(tree):
-            part = getattr(tree, item.name)
+    elif isinstance(tree, Struct) and not isinstance(tree, Type):
+        for part in astuple(tree):
             yield from _scans(part, []) if isinstance(part, plan.Node) else _inside(part)
 
 

@@ -19,14 +19,17 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.core import context
-from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
 from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.roles import Role
+from phantomdb.core.support.structs import IgnoresLastField
 from phantomdb.core.values import (
     ANY,
     BIGINT,
@@ -57,8 +60,7 @@ SMALL_ROWS = 200                         # a collection of at most this size is 
 OWN_ROWS = 100                           # uncommitted rows of the transaction that are inspected
 
 
-@dataclass(frozen=True, slots=True)
-class Field:
+class Field(IgnoresLastField, Struct, frozen=True):
     """A column, or a field of documents.
 
     `type`: `any` if values have different types, which applies to a collection's _id, too; numbers of several kinds get
@@ -71,11 +73,10 @@ class Field:
     is_required: bool = False
     is_declared: bool = False
     fields: tuple[Field, ...] = ()
-    count: int = field(default=0, compare=False)
+    count: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class KnownFields:
+class KnownFields(Struct, frozen=True):
     """The fields of one table. `version`: see above."""
 
     fields: tuple[Field, ...]
@@ -261,8 +262,7 @@ def _takes_null(schema: Any) -> bool:
 
 # -------------------------------------------------------------------- kept
 
-@dataclass(slots=True)
-class _Entry:
+class _Entry(Struct):
     table: Table
     known: KnownFields
     as_of: int                           # no row has changed up to this timestamp

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Set
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.query.planning.optimizer import conjuncts, filtered

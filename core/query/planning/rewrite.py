@@ -1,4 +1,4 @@
-"""Walks and rewrites plans: generic passes over the dataclasses of plan.py, for expressions and nodes alike.
+"""Walks and rewrites plans: generic passes over the structs of plan.py, for expressions and nodes alike.
 
 `transform(tree, function)` rebuilds a tree from the leaves up: the function gets each expression or node after its
 parts, and returns its replacement. Unchanged parts are shared, so a pass that changes nothing returns the tree itself.
@@ -8,9 +8,12 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from functools import partial
+from inspect import get_annotations
 from typing import Any, TypeVar
 
-from phantomdb.core._ext.dataclass import fields, is_dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
 
@@ -25,9 +28,10 @@ def part_names(cls: type) -> tuple[str, ...]:
     names = _names.get(cls)
     if names is None:
         classes = {name for name, known in vars(plan).items()
-                   if isinstance(known, type) and known.__module__ == plan.__name__ and is_dataclass(known)}
-        names = _names[cls] = tuple(item.name for item in fields(cls)
-                                    if classes & set(re.findall(r"\w+", str(item.type)))) if is_dataclass(cls) else ()
+                   if isinstance(known, type) and known.__module__ == plan.__name__ and issubclass(known, Struct)}
+        written = {name: text for base in reversed(cls.__mro__) for name, text in get_annotations(base).items()}
+        names = _names[cls] = tuple(name for name in getattr(cls, "__struct_fields__", ())
+                                    if classes & set(re.findall(r"\w+", str(written[name]))))
     return names
 
 
@@ -120,8 +124,9 @@ def columns_of(tree: Any) -> set[int]:
 
 
 # Fields that hold the columns that a part creates, not those that it reads.
-_CREATED = {plan.ScanColumn: {"column"}, plan.Item: {"column"}, plan.Values: {"columns"}, plan.CommonScan: {"columns"},
-            plan.TableFunction: {"columns", "ordinality"}, plan.SetOperation: {"columns"}, plan.Aggregate: {"grouping"}}
+_CREATED: dict[type, set[str]] = {
+    plan.ScanColumn: {"column"}, plan.Item: {"column"}, plan.Values: {"columns"}, plan.CommonScan: {"columns"},
+    plan.TableFunction: {"columns", "ordinality"}, plan.SetOperation: {"columns"}, plan.Aggregate: {"grouping"}}
 _reading: dict[type, tuple[str, ...]] = {}
 
 

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder

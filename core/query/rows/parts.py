@@ -13,7 +13,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_operators import SubqueryRows
 from phantomdb.core.catalog.catalog import Catalog
@@ -41,8 +42,7 @@ class NotForRows(Exception):
     """The row executor cannot run this plan."""
 
 
-@dataclass(slots=True)
-class NodeSummary:
+class NodeSummary(Struct):
     """A node for EXPLAIN. The frontend prints its expressions."""
 
     name: str
@@ -52,8 +52,7 @@ class NodeSummary:
     operator: Operator | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Preference:
+class Preference(Struct, frozen=True):
     """What suits the nodes above best: an order (column, is descending, NULLs first), and the number of rows they
     read."""
 

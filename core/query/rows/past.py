@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.rows.past_reads import PastRows
 from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
 from phantomdb.core.catalog.objects import Table

@@ -14,7 +14,8 @@ import math
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.rows.row_collectors import AppendRows, DistinctRows, KeyedRows
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, RowExpression, RowFunction
 from phantomdb.core._ext.rows.row_operators import INNER, EachValue, FilterRows, NestedLoop, Operator

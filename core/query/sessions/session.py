@@ -17,8 +17,9 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
 from weakref import ref
 
+from msgspec import Struct
+
 from phantomdb.core import context as statement_context
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
@@ -64,8 +65,7 @@ class StalePlan(Exception):
     """The catalog has changed since the statement was bound. Nothing was done; bind it again."""
 
 
-@dataclass(frozen=True, slots=True)
-class Savepoint:
+class Savepoint(Struct, frozen=True):
     """What a transaction can return to."""
 
     name: str

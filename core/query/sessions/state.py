@@ -5,7 +5,8 @@ from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Literal, Protocol
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core._ext.rows.session_fields import SessionFields
 from phantomdb.core.activity.advisory_locks import AdvisoryHolder
 from phantomdb.core.activity.backends import Backend, Backends
@@ -58,8 +59,7 @@ class Cursor(Protocol):
         """Whether the cursor survives the end of the transaction."""
 
 
-@dataclass(frozen=True, slots=True)
-class SessionSettings:
+class SessionSettings(Struct, frozen=True):
     """A snapshot of the settings that SET changes."""
 
     values: dict[str, str]

@@ -16,7 +16,8 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core.plans.plan import Expression, Scan, VirtualTable
 from phantomdb.core.query.vector import values as vector_values
 from phantomdb.core.query.vector.functions import VectorFunctions
@@ -32,8 +33,7 @@ PREPARED_TEXTS = 100                 # for each connection
 SMALL_ROWS = 10_000                  # only smaller results are prepared, since those come all at once
 
 
-@dataclass(frozen=True, slots=True)
-class Stream:
+class Stream(Struct, frozen=True):
     """A table that is not in memory. `open` begins to read it, each time with the same rows; `row_count` is a guess."""
 
     schema: pa.Schema
@@ -41,8 +41,7 @@ class Stream:
     open: Callable[[], Iterable[pa.RecordBatch]]
 
 
-@dataclass(frozen=True, slots=True)
-class StoredTable:
+class StoredTable(Struct, frozen=True):
     """Some columns of a copy (core/query/copies). `hidden`: the identities (high, low) of rows that do not count;
     `added`: further rows, with the same names of columns. `version` differs whenever the stored rows do."""
 

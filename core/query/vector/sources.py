@@ -12,8 +12,10 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.core import context
-from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import QueryError, UndefinedTable
 from phantomdb.core.plans import plan
@@ -37,8 +39,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.lowering.plans import InputTable
 
 
-@dataclass(frozen=True, slots=True)
-class _Part:
+class _Part(Struct, frozen=True):
     """The part of a table that conditions select. `rows`: a query for the row executor; None if no key or index
     helps."""
 
@@ -46,8 +47,7 @@ class _Part:
     rows: plan.Query | None
 
 
-@dataclass(frozen=True, slots=True)
-class Way:
+class Way(Struct, frozen=True):
     """How a scan was served, for EXPLAIN."""
 
     scan: plan.Scan

@@ -5,7 +5,8 @@ import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, Protocol, TypeVar
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.core._ext.spread.state import STATUSES
 from phantomdb.core._ext.storage.status import register_exception
 from phantomdb.core.errors import DatabaseClosed, NotLeader, RetryableConflict
@@ -18,8 +19,7 @@ ALL_TREES: Final = (1 << TREE_COUNT) - 1
 MOVES = 8                            # how often work is divided again because trees have moved
 
 
-@dataclass(frozen=True, slots=True)
-class Work:
+class Work(Struct, frozen=True):
     """A transaction, or one of its statements, divided by group. A part is bytes for that group's Participant.
 
     A transaction with claims (`holder`) has a part wherever it holds some, and is not validated again: each group

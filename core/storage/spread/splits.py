@@ -14,7 +14,8 @@ from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.core._ext.spread.batches import decode, encode
 from phantomdb.core._ext.spread.leading import LeadingEngine
 from phantomdb.core.errors import CorruptionError

@@ -7,8 +7,8 @@ from typing import Any, Protocol
 
 from bson import ObjectId
 from bson.raw_bson import RawBSONDocument
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.document.collation import collation_of, find_matches
 from phantomdb.frontends.document.cursor import SortArgument, sort_pairs
 from phantomdb.frontends.document.filters.compiler import compile_filter
@@ -24,8 +24,7 @@ FilterArgument = Mapping[str, Any]
 Projection = Mapping[str, Any] | Sequence[str] | None
 
 
-@dataclass(slots=True)
-class Outcome:
+class Outcome(Struct):
     """`upserted`: the _id of a document that an upsert inserted, else MISSING."""
 
     inserted: int = 0

@@ -13,7 +13,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import takewhile
 from typing import Any, Protocol
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import ExceededMemoryLimit, ExpressionError, Overflow
 from phantomdb.frontends.document.values import MISSING, Document
@@ -41,8 +42,7 @@ class Compile(Protocol):
 Special = Callable[[Any, Compile], Evaluate]
 
 
-@dataclass(frozen=True, slots=True)
-class Operator:
+class Operator(Struct, frozen=True):
     name: str
     family: str                          # the module that has it
     compile: Special

@@ -14,8 +14,8 @@ from typing import Any, cast
 from uuid import UUID
 
 from bson import Int64, ObjectId
+from msgspec import Struct, field
 
-from phantomdb.core._ext.dataclass import dataclass, field
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expressions.base import CHECK, is_true
@@ -38,8 +38,7 @@ _GEOGRAPHIC = ("$geoWithin", "$geoIntersects", "$near", "$nearSphere", "$within"
 _UNSUPPORTED = ("$where", "$text", "$search", "$sampleRate", *_GEOGRAPHIC)
 
 
-@dataclass
-class Filter:
+class Filter(Struct, dict=True):
     """A checked filter."""
 
     tree: Tree

@@ -14,8 +14,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from bson import ObjectId
+from msgspec import Struct
+from msgspec.structs import replace
 
-from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.values import MISSING, Regex
@@ -31,8 +32,7 @@ _LEAST: dict[Any, Any] = {
     **dict.fromkeys(("number", "int", "long", "double", "decimal", 1, 16, 18, 19), float("-inf"))}
 
 
-@dataclass(slots=True)                   # each call creates some: frozen ones take three times as long
-class Conjunct:
+class Conjunct(Struct):
     """A condition that must hold, and that an index can serve. `operator`: eq, lt, lte, gt, gte; in, whose value is a
     list; exists, missing. The value None also means "missing".
 

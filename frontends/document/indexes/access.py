@@ -16,7 +16,9 @@ import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import dataclass, field, replace
+from msgspec import Struct, field
+from msgspec.structs import replace
+
 from phantomdb.core.query.planning.access import ENTRY_COST, START_COST, Access, Figures, candidates_for_terms
 from phantomdb.core.query.planning.access_terms import Choice, Term
 from phantomdb.core.query.planning.selectivity import fraction_of
@@ -44,8 +46,7 @@ MOST_SHARE, LEAST_SHARE = 0.1, 0.001     # of the documents that a condition is 
 NATURAL = "$natural"
 
 
-@dataclass(slots=True)
-class AccessPath:
+class AccessPath(Struct):
     """How to read the documents. `index`: None for the table's own keys."""
 
     index: IndexLayout | None = None
@@ -61,8 +62,7 @@ class AccessPath:
         return " or ".join(part.describe(table) for part in self.parts) or (self.planned or Access()).describe(table)
 
 
-@dataclass(slots=True)
-class _Candidate:
+class _Candidate(Struct):
     """An access path by the planner, for a shape of filter and sort. `share`: of the documents it reads, those that
     match."""
 

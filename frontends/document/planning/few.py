@@ -14,7 +14,9 @@ from collections.abc import Iterator, Mapping
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.tables.index_layout import ID_BYTES, after
@@ -35,8 +37,7 @@ SAMPLED_FRACTION = 0.05                  # of all documents; a larger sample rea
 MOST_TRIES = 20                          # for each document
 
 
-@dataclass(slots=True)
-class FirstOfGroups:
+class FirstOfGroups(Struct):
     """The first document of each group, as $sort and $group need it."""
 
     path: str
@@ -95,8 +96,7 @@ def _is_exact(value: Any) -> bool:
     return not isinstance(value, int) or -EXACT < value < EXACT
 
 
-@dataclass(slots=True)
-class RandomSample:
+class RandomSample(Struct):
     """A random sample, as $sample needs it."""
 
     size: int

@@ -15,7 +15,8 @@ import datetime
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.planning.stages import StageRows, Stages
 from phantomdb.frontends.document.planning.values import Binding, Mixed, NotPlanned, ObjectShape, Value
@@ -40,8 +41,7 @@ MOST_ROWS = 200_000                      # of a result, which stays in memory; t
 KEPT_PLANS = 200
 
 
-@dataclass(slots=True)
-class PipelinePlan:
+class PipelinePlan(Struct):
     """The plan runs `stages`; `rest` follows. `versions`: of the known fields of other collections."""
 
     query: plan.Query

@@ -14,7 +14,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.planning.expressions import Expressions, quotient
 from phantomdb.frontends.document.planning.values import (
@@ -52,8 +54,7 @@ _COMPARISONS = {"$eq": "=", "$gt": ">", "$gte": ">=", "$lt": "<", "$lte": "<="}
 FindTable = Callable[[str], "tuple[Table, KnownFields] | None"]
 
 
-@dataclass(frozen=True, slots=True)
-class StageRows:
+class StageRows(Struct, frozen=True):
     """Rows of a node, and the documents that they stand for. `origin`: the documents before the stages in `kept`."""
 
     node: plan.Node

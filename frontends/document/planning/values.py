@@ -17,7 +17,9 @@ from collections.abc import Mapping, Sequence
 from enum import Enum
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-from phantomdb.core._ext.dataclass import dataclass, field, replace
+from msgspec import Struct, field
+from msgspec.structs import replace
+
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.frontends.document.values import ObjectId, is_long
 from phantomdb.plugin.documents import EXACT, LONG, NUMBER
@@ -47,8 +49,7 @@ class Absence(Enum):
     EITHER = "null, or nothing"
 
 
-@dataclass(frozen=True, slots=True)
-class Value:
+class Value(Struct, frozen=True):
     """`absence` None: never NULL. `is_int`: whether a double stands for an int, for each row; None: never. `is_long`:
     likewise, whether an int is a long whatever its size."""
 
@@ -75,8 +76,7 @@ class Mixed(NamedTuple):
         return None if path in self.doubles else self._replace(doubles=self.doubles | {path})
 
 
-@dataclass(frozen=True, slots=True)
-class StoredObject:
+class StoredObject(Struct, frozen=True):
     """The object at `path` in the documents of a scan; (): the whole document."""
 
     key: plan.Column
@@ -103,8 +103,7 @@ class StoredObject:
                      plan.Field(BOOL, self.fields, self.path, NUMBER))
 
 
-@dataclass(frozen=True, slots=True)
-class LookupMatches:
+class LookupMatches(Struct, frozen=True):
     """The array of matches of a $lookup, which only $unwind can use."""
 
     table: Table
@@ -113,8 +112,7 @@ class LookupMatches:
     path: tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class ObjectShape:
+class ObjectShape(Struct, frozen=True):
     """An object with these `members`; others come from `rest`, if there is one."""
 
     members: Mapping[str, Binding | None] = field(default_factory=dict)      # None: a plan does not have the value

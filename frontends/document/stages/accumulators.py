@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expressions.accumulator_states import (
     SIMPLE,
@@ -25,8 +26,7 @@ from phantomdb.frontends.document.expressions.compiler import compile_evaluate
 from phantomdb.frontends.document.sorting import compile_sort_key
 
 
-@dataclass(frozen=True, slots=True)
-class Accumulator:
+class Accumulator(Struct, frozen=True):
     evaluate: Evaluate                   # the value a document adds
     start: Callable[[], State]
 

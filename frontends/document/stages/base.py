@@ -5,7 +5,8 @@ import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.frontends.document.errors import CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expressions.base import Evaluate, Variables, fail
 from phantomdb.frontends.document.expressions.compiler import now
@@ -20,8 +21,7 @@ Find = Callable[[str, Mapping[str, Any]], Iterable[Document]]
 Read = Callable[[str, Mapping[str, Any], Variables, Sequence[tuple[str, int]], int], Iterable[Document]]
 
 
-@dataclass
-class Context:
+class Context(Struct, dict=True):
     """The context of a pipeline. `find(collection, filter)` gives documents of another collection; `read(collection,
     filter, variables, sort, limit)` the same for the beginning of a pipeline over it, with the variables of `$expr`.
     `out(target, documents)` and `merge(specification, documents)` write the results. `variables` are those of `let`;

@@ -10,7 +10,8 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import CommandNotSupported, FailedToParse
 from phantomdb.frontends.document.expressions.base import Evaluate, fail, is_null
@@ -32,8 +33,7 @@ Rows = list[Document]
 Compute = Callable[[Rows], list[Any]]    # sorted partition -> a value for each document
 
 
-@dataclass(frozen=True)
-class Output:
+class Output(Struct, frozen=True, dict=True):
     context: Context
     sort_by: Mapping[str, Any] | None
 

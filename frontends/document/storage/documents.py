@@ -14,8 +14,8 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from bson import ObjectId
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core._ext.rows.document_rows import COUNT, ROWS
 from phantomdb.core._ext.rows.document_scan import DocumentScan
 from phantomdb.core._ext.rows.row_changes import require_unchanged
@@ -50,8 +50,7 @@ class NotPlain(PhantomError):
     """Only RowDocuments can run the call."""
 
 
-@dataclass(slots=True)
-class Match:
+class Match(Struct):
     """A document that matched, and its row key. `data`: the encoded document, in a collection without the _id. `row`:
     the values of its row, if RowDocuments has read them. `position`: the element that `$` means in an update or
     projection."""

@@ -12,7 +12,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import (
     BadValue,
@@ -186,8 +187,7 @@ class QuickUpdate(Update):
 
 # -------------------------------------------------------------------- operators
 
-@dataclass(frozen=True, slots=True)
-class _Step:
+class _Step(Struct, frozen=True):
     path: str
     steps: tuple[str, ...]
     operation: Operation

@@ -10,8 +10,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from bson import Timestamp
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, FailedToParse, TypeMismatch
 from phantomdb.frontends.document.expressions.numbers import combine
@@ -23,8 +23,7 @@ from phantomdb.frontends.document.sorting import compile_element_sort, direction
 from phantomdb.frontends.document.values import MISSING, order_key, stored
 
 
-@dataclass(frozen=True, slots=True)
-class Operation:
+class Operation(Struct, frozen=True):
     change: Change
     creates: bool = True                 # whether it creates a missing path
     is_lenient: bool = False             # whether its path may lead into a value without fields

@@ -13,8 +13,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull, GraphQLObjectType
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.graphql.fields.basic import where
 from phantomdb.frontends.graphql.planning.calls import Origin, rows_of
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -87,8 +87,7 @@ class Aggregates:
         return object_type
 
 
-@dataclass(frozen=True, slots=True)
-class AggregateField(SchemaField):
+class AggregateField(SchemaField, Struct, frozen=True):
     entity: Entity
     origin: Origin
     type: GraphQLObjectType

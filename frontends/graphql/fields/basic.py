@@ -17,8 +17,8 @@ from functools import partial
 from typing import Any
 
 from graphql import FieldNode, GraphQLError
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.graphql.planning.calls import Origin, rows_of
 from phantomdb.frontends.graphql.planning.compiler import (
     WHOLE_ROW,
@@ -40,8 +40,7 @@ from phantomdb.plugin.text import JsonShape
 from phantomdb.plugin.values import BOOL, INT, Kind
 
 
-@dataclass(frozen=True, slots=True)
-class AttributeField(SchemaField):
+class AttributeField(SchemaField, Struct, frozen=True):
     attribute: Attribute
 
     def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
@@ -56,8 +55,7 @@ class AttributeField(SchemaField):
         return Member(selection.output_index(value), WHOLE_ROW, shape, item.is_nullable or path is not None)
 
 
-@dataclass(frozen=True, slots=True)
-class RowField(SchemaField):
+class RowField(SchemaField, Struct, frozen=True):
     """The single row of a relation."""
 
     relation: Relation
@@ -71,8 +69,7 @@ class RowField(SchemaField):
         return Member(WHOLE_ROW, presence, shape, relation.is_nullable)
 
 
-@dataclass(frozen=True, slots=True)
-class RowsField(SchemaField):
+class RowsField(SchemaField, Struct, frozen=True):
     """All rows of `entity`, those that a relation gives the outer row, or those of a function."""
 
     entity: Entity
@@ -92,8 +89,7 @@ class RowsField(SchemaField):
                              frozenset(compiler.tables))
 
 
-@dataclass(frozen=True, slots=True)
-class KeyField(SchemaField):
+class KeyField(SchemaField, Struct, frozen=True):
     """The row with these values of a key."""
 
     entity: Entity

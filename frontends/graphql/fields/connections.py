@@ -26,8 +26,8 @@ from graphql import (
     GraphQLNonNull,
     GraphQLObjectType,
 )
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.graphql.fields.basic import order_of, where
 from phantomdb.frontends.graphql.library import scalar_type
 from phantomdb.frontends.graphql.planning.calls import Origin, rows_of
@@ -103,8 +103,7 @@ class Connections:
         return object_type
 
 
-@dataclass(frozen=True, slots=True)
-class ConnectionField(SchemaField):
+class ConnectionField(SchemaField, Struct, frozen=True):
     """Pages of all rows of `entity`, or of those that a relation or a function gives."""
 
     entity: Entity

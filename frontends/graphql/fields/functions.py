@@ -11,8 +11,8 @@ from operator import itemgetter
 from typing import Any
 
 from graphql import FieldNode, GraphQLArgument, GraphQLBoolean, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.graphql.fields.basic import row_count, rows_skipped
 from phantomdb.frontends.graphql.planning.calls import ResultSource, ReturnedSource, rows_call, value_call
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -68,8 +68,7 @@ def _first(rows: list[Any]) -> Any:
     return rows[0] if rows else None
 
 
-@dataclass(frozen=True, slots=True)
-class FunctionField(SchemaField):
+class FunctionField(SchemaField, Struct, frozen=True):
     """A function that changes nothing, and returns a value, a set of values or one row."""
 
     routine: Routine
@@ -97,8 +96,7 @@ class FunctionField(SchemaField):
         return Member(selection.output_index(values.rows(node)), WHOLE_ROW, _values_shape(compiler, routine), False)
 
 
-@dataclass(frozen=True, slots=True)
-class CompiledCall:
+class CompiledCall(Struct, frozen=True):
     """A compiled field of Mutation. `call` gives a value for each row of the result; `returned` takes their list as its
     last parameter, and gives the selected fields."""
 
@@ -117,8 +115,7 @@ class CompiledCall:
         return _first(rows) if self.is_nullable else rows
 
 
-@dataclass(frozen=True, slots=True)
-class VolatileField(SchemaField):
+class VolatileField(SchemaField, Struct, frozen=True):
     routine: Routine
 
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledCall:

@@ -31,8 +31,8 @@ from graphql import (
     VariableNode,
     get_named_type,
 )
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.graphql.fields.basic import key_test, require_conditions, where
 from phantomdb.frontends.graphql.fields.writing import MutationWriter, changes_of
 from phantomdb.frontends.graphql.library import VariableValues, argument, get_argument_values
@@ -120,8 +120,7 @@ def _require_variables(node: ValueNode, type_: Any, variables: VariableValues) -
             _require_variables(field.value, type_.fields[field.name.value].type, variables)
 
 
-@dataclass(frozen=True, slots=True)
-class CompiledMutation:
+class CompiledMutation(Struct, frozen=True):
     """A compiled field of Mutation. `target`: the rows to change, each beginning with its key, and for a deletion with
     the selected fields. `returned`: the selected fields of the written rows, by their keys; None if nothing is selected
     that has to be read."""
@@ -170,8 +169,7 @@ class CompiledMutation:
         return rows if not self.is_nullable else rows[0] if rows else None
 
 
-@dataclass(frozen=True, slots=True)
-class MutationField(SchemaField):
+class MutationField(SchemaField, Struct, frozen=True):
     """`verb`: insert, update, upsert or delete. `key`: identifies the single row of the field."""
 
     entity: Entity

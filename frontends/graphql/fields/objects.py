@@ -13,8 +13,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from graphql import FieldNode, GraphQLError, GraphQLField, GraphQLObjectType
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
@@ -39,8 +39,7 @@ def object_field(entity: Entity, item: Attribute) -> GraphQLField:
     return GraphQLField(object_type, extensions={SCHEMA_FIELD: ObjectField(item, object_type)})
 
 
-@dataclass(frozen=True, slots=True)
-class ObjectField(SchemaField):
+class ObjectField(SchemaField, Struct, frozen=True):
     attribute: Attribute
     type: GraphQLObjectType
 

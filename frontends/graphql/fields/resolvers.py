@@ -28,8 +28,8 @@ from typing import TYPE_CHECKING, Any, get_args, get_origin
 from uuid import UUID
 
 from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLNonNull
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.graphql.library import argument, get_argument_values
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
@@ -73,8 +73,7 @@ class Context:
         return result
 
 
-@dataclass(frozen=True, slots=True)
-class Resolver:
+class Resolver(Struct, frozen=True):
     """A function with its types in GraphQL. `owner`: the type that has the field."""
 
     owner: str
@@ -150,8 +149,7 @@ def _shape(resolver: Resolver, function: Callable[[Any], Any]) -> JsonShape:
     return ConvertedShape(function, loose_shape_of(resolver.type), resolver.is_nullable)
 
 
-@dataclass(frozen=True, slots=True)
-class ComputedField(SchemaField):
+class ComputedField(SchemaField, Struct, frozen=True):
     """A computed field of an entity's rows."""
 
     resolver: Resolver
@@ -166,8 +164,7 @@ class ComputedField(SchemaField):
         return Member(WHOLE_ROW, WHOLE_ROW, shape, self.resolver.is_nullable)
 
 
-@dataclass(frozen=True, slots=True)
-class CompiledResolver:
+class CompiledResolver(Struct, frozen=True):
     """A compiled root field in Python, with the methods of CompiledField."""
 
     name: str
@@ -185,8 +182,7 @@ class CompiledResolver:
         return self.resolver.function(**keywords)
 
 
-@dataclass(frozen=True, slots=True)
-class ResolverField(SchemaField):
+class ResolverField(SchemaField, Struct, frozen=True):
     """A root field in Python."""
 
     resolver: Resolver

@@ -29,8 +29,8 @@ from graphql import (
     GraphQLObjectType,
     GraphQLString,
 )
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.graphql.fields.basic import select_rows
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS
 from phantomdb.frontends.graphql.planning.calls import Origin, rows_of
@@ -95,8 +95,7 @@ class SubscribedField:
 
 # -------------------------------------------------------------------- fields of Query
 
-@dataclass(frozen=True, slots=True)
-class LiveField(SchemaField):
+class LiveField(SchemaField, Struct, frozen=True):
     """A field of Query as a subscription: a result after each change of its value."""
 
     schema_field: SchemaField
@@ -134,8 +133,7 @@ def _step_types(schema: SchemaBase, entity: Entity) -> tuple[GraphQLObjectType, 
     return step, steps
 
 
-@dataclass(frozen=True, slots=True)
-class StepsField(SchemaField):
+class StepsField(SchemaField, Struct, frozen=True):
     entity: Entity
     origin: Origin
     type: GraphQLObjectType
@@ -242,8 +240,7 @@ class _RowWriter:
         return json_writer.write(shape, row)[0].decode()
 
 
-@dataclass(frozen=True, slots=True)
-class _Changes(SubscribedField):
+class _Changes(SubscribedField, Struct, frozen=True):
     name: str
     nodes: Sequence[FieldNode]
     shape: JsonShape

@@ -35,8 +35,9 @@ from graphql import (
     InlineFragmentNode,
     SelectionSetNode,
 )
+from msgspec import Struct, field
+from msgspec.structs import replace
 
-from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
 from phantomdb.frontends.graphql.limits import Meter
 from phantomdb.frontends.graphql.planning.conditions import value_of
@@ -60,8 +61,7 @@ Fields = dict[str, list[FieldNode]]      # by response key
 Arguments = Mapping[str, Any]
 
 
-@dataclass(slots=True)
-class Run:
+class Run(Struct):
     """One run of an operation. `variables`: with their values, where `parameters` has those of Slots."""
 
     session: Session
@@ -70,8 +70,7 @@ class Run:
     variables: VariableValues
 
 
-@dataclass(frozen=True, slots=True)
-class CompiledField:
+class CompiledField(Struct, frozen=True):
     """A compiled root field. `value` turns the rows of `query` into the value that `shape` writes. `tables`: ids of all
     tables that it reads."""
 
@@ -201,8 +200,7 @@ def join_condition(left: RowSource, right: RowSource, relation: Relation) -> pla
     return condition
 
 
-@dataclass(slots=True)
-class Selection:
+class Selection(Struct):
     """Rows of `source`: the joins, the computed columns and the output columns."""
 
     source: RowSource

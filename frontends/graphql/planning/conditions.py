@@ -16,8 +16,9 @@ from functools import cache
 from typing import Any, Literal
 
 from graphql import GraphQLError
+from msgspec import Struct
+from msgspec.structs import replace
 
-from phantomdb.core._ext.dataclass import dataclass, replace
 from phantomdb.frontends.graphql.schema.model import Attribute
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
 from phantomdb.plugin.plans import Builder, plan
@@ -29,15 +30,13 @@ Takes = Literal["value", "list", "one", "boolean", "text", "json", "texts"]
 Expression = plan.Expression
 
 
-@dataclass(frozen=True, slots=True)
-class Slot:
+class Slot(Struct, frozen=True):
     """Parameter `index` of the plan: the value of a variable, never null."""
 
     index: int
 
 
-@dataclass(frozen=True, slots=True)
-class Operator:
+class Operator(Struct, frozen=True):
     """`build`: (builder, tested value, operand) -> condition."""
 
     takes: Takes

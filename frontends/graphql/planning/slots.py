@@ -22,8 +22,8 @@ from graphql import (
     is_list_type,
     is_non_null_type,
 )
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.schema.enums import Labels
 from phantomdb.plugin.documents import decode_document, encode_document
@@ -32,8 +32,7 @@ from phantomdb.plugin.plans import type_of_value
 from phantomdb.plugin.values import ANY, Type
 
 
-@dataclass(frozen=True, slots=True)
-class PackedValues:
+class PackedValues(Struct, frozen=True):
     """`tag`: what the values belong to; plans depend on it. `values`: (value or Slot, its type), None for NULL."""
 
     tag: int | str

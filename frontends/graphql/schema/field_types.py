@@ -14,7 +14,9 @@ from collections.abc import Hashable, Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.plugin.catalog import FLEXIBLE_KEY, Table
 from phantomdb.plugin.documents import MAX_FIELDS, Field, KnownFields, fields_of_collection, known_fields
 from phantomdb.plugin.errors import PhantomError
@@ -30,8 +32,7 @@ MANY_DOCUMENTS = 20                      # in a sample with the field: fewer may
 KeptTypes = dict[str, tuple[Type, dict[str, Any]]]           # by name: the field's type, and the same for its members
 
 
-@dataclass(slots=True)
-class _Entry:
+class _Entry(Struct):
     table: Table
     sampled: KnownFields
     known: KnownFields

@@ -21,7 +21,8 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
 from phantomdb.frontends.graphql.schema.views import references_of_views
 from phantomdb.plugin.catalog import (
@@ -63,8 +64,7 @@ CONNECTIVES = ("and", "or", "not")       # of a where, beside its attributes
 RESERVED_ATTRIBUTES = (*CONNECTIVES, NODE_ID)
 
 
-@dataclass(frozen=True, slots=True)
-class Attribute:
+class Attribute(Struct, frozen=True):
     """A column, or with a `path` a field of documents, whose values may have any type. `column`: id of the stored
     column, or its position in a view. `members`: the fields of an object, if the validator declares them."""
 
@@ -77,8 +77,7 @@ class Attribute:
     members: tuple[Attribute, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Relation:
+class Relation(Struct, frozen=True):
     """The rows of `target` whose `target_attributes` equal `attributes`."""
 
     name: str
@@ -91,8 +90,7 @@ class Relation:
     is_writable: bool = True             # whether mutations may contain its rows
 
 
-@dataclass(frozen=True, slots=True)
-class Record:
+class Record(Struct, frozen=True):
     """Rows that only functions return: of a composite type, or of OUT parameters."""
 
     id: int
@@ -101,8 +99,7 @@ class Record:
     column_types: tuple[Type, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Key:
+class Key(Struct, frozen=True):
     """Attributes that identify a row. `name`: ById, ByOrderAndLine; `index`: id of the index, or of the table for the
     primary key."""
 
@@ -111,8 +108,7 @@ class Key:
     index: int
 
 
-@dataclass(frozen=True, slots=True)
-class Grants:
+class Grants(Struct, frozen=True):
     """What a role of CREATE ROLE may write in a table: attributes by name, which it need not be able to read."""
 
     inserted: Mapping[str, Attribute]
@@ -153,8 +149,7 @@ class TypeNames:
         return self._names[owner]
 
 
-@dataclass(slots=True, eq=False)
-class Entity:
+class Entity(Struct, eq=False):
     """A table, view, collection or record. `full_name`: with its schema. `fields`: the names of its fields in Query and
     Subscription, by ROWS_FIELDS, DELTAS and the index of a key. `keys`: the primary key first, if there is one.
     `attributes`, `keys` and `relations` are those that the role may read. `grants` None: it needs none."""

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Grants, Relation
 from phantomdb.plugin.access import Rights
 from phantomdb.plugin.catalog import Table, View

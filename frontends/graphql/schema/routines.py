@@ -10,7 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
+
 from phantomdb.frontends.graphql.schema.model import (
     DELTAS,
     RESERVED_ATTRIBUTES,
@@ -30,8 +31,7 @@ from phantomdb.plugin.values import Composite, Type
 _LIST_ARGUMENTS = frozenset({"where", "orderBy", "limit", "offset", "having", "first", "last", "after", "before"})
 
 
-@dataclass(slots=True, eq=False)
-class Routine:
+class Routine(Struct, eq=False):
     """A function as a field. `owner`: the entity whose row is its first argument; None: it is a root field.
     `arguments`: the others, by their names in GraphQL. `entity`: of the rows that it returns; None: it returns
     values."""

@@ -43,8 +43,8 @@ from graphql import (
     ValueNode,
     value_from_ast_untyped,
 )
+from msgspec import Struct
 
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.frontends.graphql.library import scalar_type
 from phantomdb.plugin.errors import PhantomError
 from phantomdb.plugin.text import ConvertedShape, JsonShape, ListShape, ValueShape, json_writer
@@ -73,8 +73,7 @@ from phantomdb.plugin.values import (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class Scalar:
+class Scalar(Struct, frozen=True):
     """`type`: the type of a request's value in the plan."""
 
     graphql: GraphQLScalarType

@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.access.roles import add, grantees
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder

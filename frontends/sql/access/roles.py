@@ -5,7 +5,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node

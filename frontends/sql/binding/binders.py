@@ -11,7 +11,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Self
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of

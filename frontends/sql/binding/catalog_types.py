@@ -6,7 +6,8 @@
 """
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.plugin.plans import Builder, plan
 from phantomdb.plugin.values import INT, JSON, OBJECT_NAMES, TEXT, VECTORS, Kind, Type
 

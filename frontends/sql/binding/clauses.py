@@ -1,11 +1,10 @@
 """The clause that an expression is part of, and what it may contain there."""
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import dataclass
+from msgspec import Struct
 
 
-@dataclass(frozen=True, slots=True)
-class Clause:
+class Clause(Struct, frozen=True):
     name: str
     aggregates: bool = False
     windows: bool = False

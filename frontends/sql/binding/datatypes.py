@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.intervals import last_field
 from phantomdb.frontends.sql.syntax import hints
 from phantomdb.frontends.sql.syntax.parse import Node, names_of

@@ -4,7 +4,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding import catalog_types, collections, record_sets
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
@@ -38,8 +40,7 @@ _WITH_VALUE = {"jsonb_array_elements", "jsonb_array_elements_text", "json_array_
 _PG_SCHEMAS = ("information_schema", "pg_catalog")
 
 
-@dataclass(slots=True)
-class FromItem:
+class FromItem(Struct):
     """A part of FROM: its plan, and the names in it."""
 
     plan: plan.Node

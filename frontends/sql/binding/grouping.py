@@ -14,7 +14,8 @@ from __future__ import annotations
 from itertools import product
 from typing import Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns

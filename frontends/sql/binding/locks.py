@@ -4,7 +4,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.syntax.parse import Node
 from phantomdb.plugin.errors import FeatureNotSupported, UndefinedTable

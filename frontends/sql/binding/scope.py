@@ -12,8 +12,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import dataclass
-from phantomdb.core._ext.dataclass import field as attribute
+from msgspec import Struct
+from msgspec import field as attribute
+
 from phantomdb.frontends.sql.syntax.hints import meant
 from phantomdb.plugin.errors import AmbiguousAlias, AmbiguousColumn, UndefinedColumn, UndefinedTable
 from phantomdb.plugin.plans import plan, references
@@ -24,8 +25,7 @@ if TYPE_CHECKING:
 NamedColumns = list[tuple[str, plan.Expression]]
 
 
-@dataclass(slots=True)
-class Relation:
+class Relation(Struct):
     """An item of FROM. `table`: the catalog's table behind it, None for all else."""
 
     alias: str

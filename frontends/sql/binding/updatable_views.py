@@ -5,7 +5,9 @@
 """
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.from_clause import FromItem
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.plugin.catalog import Catalog, Column, ShownRows, Table, View, shown_rows, view_below
@@ -13,8 +15,7 @@ from phantomdb.plugin.errors import FeatureNotSupported, UndefinedColumn
 from phantomdb.plugin.plans import plan, transform
 
 
-@dataclass(frozen=True, slots=True)
-class UpdatableView:
+class UpdatableView(Struct, frozen=True):
     """`columns`: the expression of each column of the view over the columns of `scan`; `conditions` are over them,
     too."""
 

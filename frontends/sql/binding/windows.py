@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns

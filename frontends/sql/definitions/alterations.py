@@ -9,7 +9,8 @@ import re
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.names import Relation
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions import filled

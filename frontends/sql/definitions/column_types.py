@@ -5,7 +5,8 @@ form (a longer varchar, bigint for integer, ...). It binds the default, checks a
 new type. It fails if a view or a generated column uses the column. """
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, is_serial, name_of_type, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x

@@ -4,7 +4,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.domains import find_domain
 from phantomdb.frontends.sql.definitions.enumerations import find_any_type

@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from functools import partial
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Work

@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.datatypes import domain_of, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import check_collation

@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.columns import IDENTITIES
 from phantomdb.frontends.sql.definitions.nodes import column_of

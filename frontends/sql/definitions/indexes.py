@@ -19,7 +19,8 @@ has an entry for each element. In whole documents and texts these methods find p
 such an index exists only by name, with WHERE false. """
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import check_collation
 from phantomdb.frontends.sql.definitions.nodes import (

@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Clear, Fill, Work
 from phantomdb.frontends.sql.definitions.tables import bind_create_as

@@ -1,7 +1,8 @@
 """SET SCHEMA, and REINDEX."""
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.domains import find_domain
 from phantomdb.frontends.sql.definitions.enumerations import find_any_type

@@ -9,7 +9,9 @@ from collections.abc import Collection, Iterable, Iterator
 from operator import itemgetter
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of, part
 from phantomdb.plugin.catalog import Column, StoredExpression, Table
 from phantomdb.plugin.errors import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
@@ -64,8 +66,7 @@ def pass_over(work: Work, parameters: Iterable[Node]) -> None:
         work.notice(f"{name} has no effect here")
 
 
-@dataclass(frozen=True, slots=True)
-class QualifiedName:
+class QualifiedName(Struct, frozen=True):
     """schema.name and its location; without a schema, `schema` is ""."""
 
     schema: str
@@ -143,8 +144,7 @@ def option_flag(option: Node) -> bool:
 
 # -------------------------------------------------------------------- expressions
 
-@dataclass(frozen=True, slots=True)
-class Written:
+class Written(Struct, frozen=True):
     """An expression and the user's text of it."""
 
     node: Node

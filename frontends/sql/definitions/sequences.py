@@ -4,7 +4,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.definitions.nodes import option_integer, options
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
@@ -16,8 +17,7 @@ from phantomdb.plugin.values import Kind, Type
 _NUMBERS = {"increment": "increment", "start": "start", "cache": "cache", "minvalue": "minimum", "maxvalue": "maximum"}
 
 
-@dataclass(slots=True)
-class SequenceOptions:
+class SequenceOptions(Struct):
     """`values`: fields of a SequenceDefinition, as far as named. `owner`: the parts of table.column, or () for NONE."""
 
     values: dict[str, Any] = field(default_factory=dict)

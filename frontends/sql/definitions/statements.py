@@ -16,7 +16,8 @@ from functools import partial
 from importlib import import_module
 from itertools import filterfalse, islice
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.names import Names, require_populated

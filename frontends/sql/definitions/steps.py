@@ -12,7 +12,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.plugin.catalog import Catalog
@@ -23,37 +24,32 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax.parse import Statement
 
 
-@dataclass(frozen=True, slots=True)
-class ChangeCatalog:
+class ChangeCatalog(Struct, frozen=True):
     """`apply` binds the definition with the catalog that it gets, and raises what is wrong with it."""
 
     apply: Callable[[Catalog], Change]
 
 
-@dataclass(frozen=True, slots=True)
-class Fill:
+class Fill(Struct, frozen=True):
     """CREATE TABLE AS: `insert` gives the rows for the table that the previous step created, by its id."""
 
     insert: Callable[[Catalog, int], plan.Insert]
 
 
-@dataclass(frozen=True, slots=True)
-class Clear:
+class Clear(Struct, frozen=True):
     """TRUNCATE. No foreign key of another table points to any of them."""
 
     tables: tuple[int, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Fire:
+class Fire(Struct, frozen=True):
     """The triggers BEFORE or AFTER TRUNCATE."""
 
     tables: tuple[int, ...]
     is_after: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Restart:
+class Restart(Struct, frozen=True):
     """The next value of a sequence becomes `value`; None: its start."""
 
     sequence: int
@@ -63,8 +59,7 @@ class Restart:
 Step = ChangeCatalog | Fill | Clear | Fire | Restart
 
 
-@dataclass(slots=True)
-class Definition:
+class Definition(Struct):
     """`tag`: for the client; that of CREATE TABLE AS is "SELECT", to which the number of rows is added. `notices` is
     complete after the last step."""
 

@@ -9,7 +9,9 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 
-from phantomdb.core._ext.dataclass import dataclass, field, replace
+from msgspec import Struct, field
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -60,8 +62,7 @@ from phantomdb.plugin.values import TEXT, Kind, Type, array, without_parameters
 _LIKE_OPTIONS = ("COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATED", "IDENTITY", "INDEXES")
 
 
-@dataclass(slots=True)
-class _TableParts:
+class _TableParts(Struct):
     """The definition of a table while it is put together."""
 
     columns: list[ddl.ColumnDefinition] = field(default_factory=list)

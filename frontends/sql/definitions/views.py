@@ -5,7 +5,8 @@ from collections.abc import Iterable
 from functools import partial
 from typing import Any, TypeVar
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.from_clause import read_as_of
 from phantomdb.frontends.sql.binding.names import Names

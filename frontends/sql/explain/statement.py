@@ -21,7 +21,8 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters, parameter_values

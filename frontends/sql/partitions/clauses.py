@@ -1,7 +1,8 @@
 """Binds PARTITION BY and FOR VALUES."""
 from __future__ import annotations
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import check_collation
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of

@@ -9,7 +9,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.expressions import plan_column
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of

@@ -5,7 +5,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder

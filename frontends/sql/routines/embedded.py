@@ -13,7 +13,8 @@ from functools import partial
 from operator import itemgetter
 from typing import Any
 
-from phantomdb.core._ext.dataclass import replace
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder

@@ -8,7 +8,9 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
-from phantomdb.core._ext.dataclass import fields, is_dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -79,10 +81,10 @@ def _with_expressions(value: Any, change: Callable[[StoredExpression], StoredExp
     if isinstance(value, tuple):
         items = [_with_expressions(item, change) for item in value]
         return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
-    if not is_dataclass(value) or isinstance(value, Type | type):
+    if not isinstance(value, Struct) or isinstance(value, Type):
         return value
-    changed = {field.name: after for field in fields(value) if field.name != "materialized" and (
-        after := _with_expressions(before := getattr(value, field.name), change)) is not before}
+    changed = {name: after for name in value.__struct_fields__ if name != "materialized" and (
+        after := _with_expressions(before := getattr(value, name), change)) is not before}
     return replace(value, **changed) if changed else value
 
 

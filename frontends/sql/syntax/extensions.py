@@ -19,7 +19,8 @@ import re
 from bisect import bisect_right
 from collections.abc import Container
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.plugin.errors import SyntaxFailure, UndefinedParameter
 from phantomdb.plugin.text import sql_text
 
@@ -44,8 +45,7 @@ _BEFORE_OPERAND = frozenset(b"""
     TRAILING UNION USING VALUES VARIADIC WHEN WHERE WITH ZONE""".split())
 
 
-@dataclass(slots=True)
-class ParserText:
+class ParserText(Struct):
     """The text for the parser, and what was taken out of it. `moves`: (byte of the parser's text, byte of the user's
     text) wherever their distance changes."""
 

@@ -17,7 +17,9 @@ from contextlib import suppress
 from functools import cached_property
 from typing import Any
 
-from phantomdb.core._ext.dataclass import dataclass, replace
+from msgspec import Struct
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.syntax import long_sums
 from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
 from phantomdb.frontends.sql.syntax.hints import instead
@@ -106,8 +108,7 @@ def location_of(node: Any) -> int | None:
     return min(begins, default=None)
 
 
-@dataclass
-class Statement:
+class Statement(Struct, dict=True):
     """One statement. `start`: characters of the whole text before it."""
 
     text: str

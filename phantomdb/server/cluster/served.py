@@ -11,10 +11,10 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError
 

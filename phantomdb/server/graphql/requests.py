@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import msgspec
+from msgspec.structs import replace
 
 from phantomdb.aio_readers import Readers, items
-from phantomdb.core._ext.dataclass import replace
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend
 from phantomdb.core.roles import Role

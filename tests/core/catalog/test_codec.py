@@ -14,9 +14,9 @@ import msgspec
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from msgspec import Struct
 
 from phantomdb.core import values
-from phantomdb.core._ext.dataclass import dataclass
 from phantomdb.core.catalog import codec, objects
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import Column, Index, IndexColumn, StoredExpression, TableStatistics
@@ -171,8 +171,7 @@ def test_a_class_that_grew(monkeypatch: pytest.MonkeyPatch) -> None:
     """A new field with a default: old bytes are read; bytes with a field that is gone are not."""
     old = encode(IndexColumn(5))
 
-    @dataclass(frozen=True, slots=True)
-    class Grown:
+    class Grown(Struct, frozen=True):
         column: int | None = None
         collation: str = "C"
 

@@ -1,17 +1,18 @@
 """The manifest: what is appended is there after any crash, and damage is never taken for data."""
 from __future__ import annotations
 
+import dataclasses
 import errno
 import json
 import struct
 from collections.abc import Callable
-from dataclasses import fields, replace
 from pathlib import Path
 from typing import Any, Literal
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.files import CREATE, BridgedFileSystem, PosixFileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
@@ -93,7 +94,7 @@ def test_a_new_database_on_a_real_disk(tmp_path: Path) -> None:
     assert tree == Tree.empty(3, 7)
     tree = manifest.append(Edit(added=(table(1, partition=2),)))
     manifest.close()
-    again, found = Manifest.open(files, tmp_path, replace(OPTIONS, partitions=3))
+    again, found = Manifest.open(files, tmp_path, dataclasses.replace(OPTIONS, partitions=3))
     again.close()
     assert found == tree
     assert (again.partitions, again.database_id) == (3, manifest.database_id)
@@ -188,9 +189,9 @@ def test_partitions_must_match_or_be_none() -> None:
     _, files = new_disk()
     create(files, partitions=4).close()
     with pytest.raises(InvalidArgument, match="partitions=4, not 1"):
-        reopened(files, replace(OPTIONS, partitions=1))
-    assert len(reopened(files, replace(OPTIONS, partitions=None)).partitions) == 4
-    assert len(reopened(files, replace(OPTIONS, partitions=4)).partitions) == 4
+        reopened(files, dataclasses.replace(OPTIONS, partitions=1))
+    assert len(reopened(files, dataclasses.replace(OPTIONS, partitions=None)).partitions) == 4
+    assert len(reopened(files, dataclasses.replace(OPTIONS, partitions=4)).partitions) == 4
 
 
 @pytest.mark.parametrize("partitions", [0, limits.MAX_PARTITIONS + 1])
@@ -211,7 +212,7 @@ def test_level_count_may_change_as_long_as_no_level_in_use_goes() -> None:
         manifest.close()
         assert [len(level) for level in reopened(files).partitions[0]] == sizes
     with pytest.raises(InvalidArgument, match="level_count must be at least 5"):
-        reopened(files, replace(OPTIONS, level_count=4))
+        reopened(files, dataclasses.replace(OPTIONS, level_count=4))
 
 
 def test_numbers_of_files_in_the_folder_are_not_given_out_again() -> None:
@@ -562,7 +563,7 @@ def test_every_field_of_an_edit_is_written() -> None:
     full = Edit(added=(table(1),), removed=(2,), next_file_number=9, last_ts=8, gc_floor_ts=1, first_log_segment=4,
                 flushed=((0, 5),), added_value_files=(ValueFileMeta(3, 7, 1),), value_garbage=((3, 2),),
                 removed_value_files=(6,), log_start=LogStart(8, 7, b"mark"), node_state=b"state")
-    names = {item.name for item in fields(Edit)}
+    names = set(Edit.__struct_fields__)
     assert {name for name in names if getattr(full, name) != getattr(Edit(), name)} == names == set(encode_edit(full))
     assert decode_edit(json.loads(json.dumps(encode_edit(full)))) == full
 

@@ -3,12 +3,13 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
 from typing import Any
 
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from msgspec import Struct
+from msgspec.structs import replace
 
 from phantomdb.core.options import Options
 from phantomdb.core.storage import limits
@@ -281,8 +282,7 @@ def test_pending_bytes_count_what_is_over_target() -> None:
 
 # ------------------------------------------------------------------ simulation
 
-@dataclass(frozen=True)
-class Version:
+class Version(Struct, frozen=True, dict=True):
     ts: int
     deleted: bool = False
     value_file: int = 0

@@ -1,12 +1,12 @@
 """The tree as a value: edits, the order of levels, counters, figures."""
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.storage.tree import (

@@ -11,7 +11,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Protocol, cast
 
-from phantomdb.core._ext.dataclass import dataclass, field
+from msgspec import Struct, field
+
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
@@ -72,8 +73,7 @@ class Functions(Protocol):
                   tail: str = "", ignore_nulls: bool = False) -> str: ...
 
 
-@dataclass(slots=True)
-class Environment:
+class Environment(Struct):
     """What the printer of a statement needs from outside."""
 
     functions: Functions
@@ -115,8 +115,7 @@ def overload_of(call: Call | AggregateCall) -> Resolved:
     return _resolved(call.name, tuple([argument.type for argument in call.arguments]))
 
 
-@dataclass(slots=True)
-class ExpressionPrinter:
+class ExpressionPrinter(Struct):
     environment: Environment
     select: SelectPrinter
     select_row: RowPrinter

@@ -15,8 +15,10 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
+from msgspec import Struct, field
+from msgspec.structs import replace
+
 from phantomdb.core import context
-from phantomdb.core._ext.dataclass import dataclass, field, replace
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidLimit,
@@ -71,8 +73,7 @@ MAX_COMPUTED_ROWS = 10_000_000       # of a table function that is computed befo
 FIRST_ITEMS = 1 << 60                # the first id of columns created here, above those of plans
 
 
-@dataclass(frozen=True, slots=True)
-class InputTable:
+class InputTable(Struct, frozen=True):
     """A table the text reads: what a node scans, or rows computed here."""
 
     name: str
@@ -82,8 +83,7 @@ class InputTable:
     conditions: tuple[Expression, ...] = ()                  # of a scan: the text applies them in any case
 
 
-@dataclass(frozen=True, slots=True)
-class Lowered:
+class Lowered(Struct, frozen=True):
     sql: str                             # its columns are r0, r1, ...
     tables: tuple[InputTable, ...]
     parameters: tuple[Any, ...]          # for $1, $2, ...
@@ -122,11 +122,9 @@ def _numbered(sql: str, values: Sequence[Any]) -> tuple[str, tuple[Any, ...]]:
     return _NUMBER_OF_PARAMETER.sub(renumbered, sql), tuple([values[number - 1] for number in numbers])
 
 
-@dataclass(slots=True)
-class _Printer:
+class _Printer(Struct, dict=True):
     environment: Environment
     tables: list[InputTable] = field(default_factory=list)
-    expressions: ExpressionPrinter = field(init=False)
     names: int = 0                       # how many of x1, x2, ... are in use
     depth: int = 0
     makes_rows: bool = False             # the query produces rows beyond those it scans
