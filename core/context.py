@@ -86,7 +86,8 @@ class Configuration(Protocol):
         """(name, value, meaning) of each."""
 
     def change(self, name: str, value: str, is_local: bool) -> str:
-        """Changes a setting and returns its new value. UndefinedObject, InvalidParameterValue, FeatureNotSupported."""
+        """Changes a setting and returns its new value. May raise UndefinedObject, InvalidParameterValue or
+        FeatureNotSupported."""
 
     def listed(self, table: str) -> Iterable[Mapping[str, object]]:
         """The rows of pg_cursors or pg_prepared_statements."""
@@ -122,7 +123,7 @@ class StatementContext(Struct, frozen=True):
     caller: tuple[Any, Any] | None = None                                    # session and rows, for core/activity/
 
     def check(self) -> None:
-        """Long-running code calls this every so many rows. StatementCancelled, StatementTimeout."""
+        """Long-running code calls this every so many rows. May raise StatementCancelled or StatementTimeout."""
         if self.cancellation is not None:
             self.cancellation.check()
 

@@ -42,7 +42,7 @@ CLAIMS = "request.jwt.claims"            # the setting that has the claims of a 
 
 
 def role_named(name: AnyRole) -> AnyRole:
-    """The built-in role of this name, or else the name. InvalidArgument."""
+    """The built-in role of this name, or else the name. May raise InvalidArgument."""
     if isinstance(name, Role):
         return name
     untyped: object = name                                   # programs need not be typed
@@ -52,7 +52,7 @@ def role_named(name: AnyRole) -> AnyRole:
 
 
 def claims_text(claims: Mapping[str, object] | str) -> str:
-    """Claims as JSON; a UUID or the like becomes its text. InvalidArgument."""
+    """Claims as JSON; a UUID or the like becomes its text. May raise InvalidArgument."""
     if isinstance(claims, str):
         return claims
     import json

@@ -33,7 +33,8 @@ def require_role(catalog: Catalog, name: str) -> None:
 
 
 def definition_of(catalog: Catalog, name: str) -> RoleDefinition:
-    """The role to alter; reader and writer get their definition here. UndefinedObject, FeatureNotSupported."""
+    """The role to alter; reader and writer get their definition here. May raise UndefinedObject or
+    FeatureNotSupported."""
     require_role(catalog, name)
     if name in ADMINS:
         raise FeatureNotSupported(f'role "{name}" may do everything, and cannot be altered')
@@ -50,13 +51,14 @@ def _require_free(catalog: Catalog, name: str) -> None:
 
 
 def create_role(catalog: Catalog, name: str) -> Catalog:
-    """ReservedName, DuplicateObject."""
+    """Raises ReservedName or DuplicateObject if the name is not free."""
     _require_free(catalog, name)
     return catalog.with_object(RoleDefinition(catalog.new_id(), name))
 
 
 def add_member(catalog: Catalog, role: str, member: str) -> Catalog:
-    """UndefinedObject, InvalidGrantOperation, FeatureNotSupported."""
+    """Raises UndefinedObject if either role is missing, and InvalidGrantOperation or FeatureNotSupported if the
+    membership is not possible."""
     require_role(catalog, role)
     if role in ADMINS:
         raise FeatureNotSupported(f'role "{role}" cannot be granted; give its user a key with the role admin')
@@ -69,7 +71,7 @@ def add_member(catalog: Catalog, role: str, member: str) -> Catalog:
 
 
 def remove_member(catalog: Catalog, role: str, member: str) -> Catalog:
-    """UndefinedObject."""
+    """Raises UndefinedObject if a role is missing."""
     require_role(catalog, role)
     require_role(catalog, member)
     definition = catalog.role(member)
@@ -83,7 +85,8 @@ def _own(catalog: Catalog, name: str) -> RoleDefinition:
 
 
 def rename_role(catalog: Catalog, name: str, new_name: str) -> Catalog:
-    """UndefinedObject, ReservedName, DuplicateObject, DependentObjects."""
+    """Raises UndefinedObject if the role is missing, ReservedName or DuplicateObject if the new name is not free, and
+    DependentObjects if the role is built in."""
     definition = _own(catalog, name)
     _require_free(catalog, new_name)
     catalog = _with_rights(catalog.with_object(replace(definition, name=new_name)), name, new_name)

@@ -95,7 +95,7 @@ class Backend(BackendFields):
 
     def run(self, session: Watched, language: str, text: str, function: Callable[P, T], *arguments: P.args,
             **named: P.kwargs) -> T:
-        """Calls `function` as a statement, or as a part of the one that runs. SessionTerminated."""
+        """Calls `function` as a statement, or as a part of the one that runs. May raise SessionTerminated."""
         if self.statement is not None:
             return function(*arguments, **named)
         statement = self.begin(session, language, text)

@@ -132,7 +132,8 @@ class Viewer:
                                   and lock.pid != pid and not (lock.is_shared and wanted.is_shared)))
 
     def signal(self, pid: int, *, ends: bool, timeout_ms: int = 0) -> bool:
-        """Whether there is such a session; with `timeout_ms`, whether it has let go by then. InsufficientPrivilege."""
+        """Whether there is such a session; with `timeout_ms`, whether it has let go by then. May raise
+        InsufficientPrivilege."""
         session = self._session
         if timeout_ms < 0:
             raise InvalidParameterValue('"timeout" must not be negative')
@@ -162,7 +163,7 @@ class Viewer:
         return True
 
     def reset(self) -> None:
-        """InsufficientPrivilege."""
+        """Raises InsufficientPrivilege if the role may not reset the figures."""
         self._session.require(Role.ADMIN, "reset pg_stat_statements")
         if self._nodes is None:
             self._session.backend.all.history.reset()

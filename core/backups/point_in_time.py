@@ -23,7 +23,7 @@ PREFIXES = range(256)                    # each kind of data has its own: core/c
 
 @contextlib.contextmanager
 def everything_at(store: LocalStore, timestamp: int) -> Iterator[list[tuple[int, Snapshot]]]:
-    """(prefix, snapshot) for each kind of data, all at `timestamp`. SnapshotTooOld."""
+    """(prefix, snapshot) for each kind of data, all at `timestamp`. May raise SnapshotTooOld."""
     with contextlib.ExitStack() as stack:
         yield [(prefix, stack.enter_context(KeySpace(store.engine, prefix).snapshot_at(timestamp)))
                for prefix in PREFIXES]

@@ -85,7 +85,8 @@ def add_column(catalog: Catalog, table: int, definition: ColumnDefinition, missi
 
 
 def rename_column(catalog: Catalog, table: int, name: str, new_name: str) -> Catalog:
-    """UndefinedColumn, DuplicateColumn, ProgramLimitExceeded."""
+    """Raises UndefinedColumn if it is missing, DuplicateColumn if the new name is taken, and ProgramLimitExceeded if
+    that is too long."""
     of = catalog.table(table)
     require_strict(of)
     column = column_named(of, name)
@@ -137,14 +138,15 @@ def identity_column(catalog: Catalog, table: int, name: str) -> Column:
 
 
 def drop_identity(catalog: Catalog, table: int, name: str) -> Change:
-    """Drops the column's sequence, too; the rows keep their numbers. UndefinedColumn, NotInThatState."""
+    """Drops the column's sequence, too; the rows keep their numbers. May raise UndefinedColumn or NotInThatState."""
     column = identity_column(catalog, table, name)
     catalog = set_column(catalog, table, replace(column, identity="", sequence=None))
     return drop_relations(catalog, [column.sequence or 0], cascade=False)
 
 
 def drop_expression(catalog: Catalog, table: int, name: str) -> Change:
-    """The generated column becomes an ordinary one and keeps its values. UndefinedColumn, NotInThatState."""
+    """The generated column becomes an ordinary one and keeps its values. May raise UndefinedColumn or
+    NotInThatState."""
     of = catalog.table(table)
     column = column_named(of, name)
     if column.generated is None:
@@ -154,7 +156,7 @@ def drop_expression(catalog: Catalog, table: int, name: str) -> Change:
 
 
 def set_not_null(catalog: Catalog, table: int, name: str) -> Change:
-    """UndefinedColumn."""
+    """Raises UndefinedColumn if the table has no such column."""
     of = catalog.table(table)
     column = column_named(of, name)
     if not column.is_nullable:
@@ -241,7 +243,7 @@ def _holds_all_of(new: Type, old: Type) -> bool:
 
 
 def set_comment(catalog: Catalog, table: int, comment: str, column: str | None = None) -> Catalog:
-    """Sets the comment of the table or of one of its columns; "" removes it. UndefinedColumn."""
+    """Sets the comment of the table or of one of its columns; "" removes it. May raise UndefinedColumn."""
     of = catalog.table(table)
     if column is None:
         return catalog.with_object(replace(of, comment=comment))

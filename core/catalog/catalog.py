@@ -101,19 +101,19 @@ class Catalog:
         return self.objects.get(number)
 
     def table(self, number: int) -> Table:
-        """UndefinedTable, WrongObjectType."""
+        """Raises UndefinedTable if there is none, and WrongObjectType if it is no table."""
         return self._relation(number, Table)
 
     def view(self, number: int) -> View:
-        """UndefinedTable, WrongObjectType."""
+        """Raises UndefinedTable if there is none, and WrongObjectType if it is no view."""
         return self._relation(number, View)
 
     def sequence(self, number: int) -> SequenceObject:
-        """UndefinedTable, WrongObjectType."""
+        """Raises UndefinedTable if there is none, and WrongObjectType if it is no sequence."""
         return self._relation(number, SequenceObject)
 
     def relation(self, number: int) -> Relation:
-        """A table, view or sequence. UndefinedTable."""
+        """A table, view or sequence. May raise UndefinedTable."""
         item = self.objects.get(number)
         if not isinstance(item, (Table, View, SequenceObject)):
             raise UndefinedTable(f"relation {number} does not exist")
@@ -126,7 +126,7 @@ class Catalog:
         return relation
 
     def domain(self, number: int) -> Domain:
-        """UndefinedObject."""
+        """Raises UndefinedObject if there is none."""
         item = self.objects.get(number)
         if not isinstance(item, Domain):
             raise UndefinedObject(f"domain {number} does not exist")
@@ -143,7 +143,7 @@ class Catalog:
         return item if isinstance(item, Composite) else None
 
     def schema_by_id(self, number: int) -> Schema:
-        """UndefinedSchema."""
+        """Raises UndefinedSchema if there is none."""
         schema = self.objects.get(number)
         if not isinstance(schema, Schema):
             raise UndefinedSchema(f"schema {number} does not exist")

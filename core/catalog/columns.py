@@ -25,7 +25,7 @@ DROPPED = 0                          # in Table.record_columns
 
 
 def column_named(table: Table, name: str) -> Column:
-    """UndefinedColumn."""
+    """Raises UndefinedColumn if there is none."""
     column = table.column(name)
     if column is None:
         raise UndefinedColumn(f'column "{name}" of relation "{table.name}" does not exist', table=table.name,

@@ -236,7 +236,8 @@ def _add_foreign_key(catalog: Catalog, table: Table, definition: ForeignKeyDefin
 
 
 def _add_reference(catalog: Catalog, of: Table, definition: ReferenceDefinition) -> Change:
-    """UndefinedColumn, UndefinedObject, InvalidForeignKey."""
+    """Raises UndefinedColumn or UndefinedObject if something that it names is missing, and InvalidForeignKey if its
+    columns do not fit a key of the other table."""
     from phantomdb.core.catalog.references import place_at
     target = of if definition.target == SELF else catalog.table(definition.target)
     require_same_life(catalog, of, target)
@@ -319,7 +320,7 @@ def set_expiry(catalog: Catalog, table: int, index: str, ttl_s: float | None) ->
 
 
 def set_index_state(catalog: Catalog, table: int, index: int, state: IndexState) -> Catalog:
-    """UndefinedObject."""
+    """Raises UndefinedObject if the table has no such index."""
     of = catalog.table(table)
     definition = next((item for item in of.indexes if item.id == index), None)
     if definition is None:
@@ -372,7 +373,7 @@ def _drop_index(catalog: Catalog, table: Table, index: Index, cascade: bool, wha
 
 
 def rename_constraint(catalog: Catalog, table: int, name: str, new_name: str) -> Catalog:
-    """Renames the index of a key, too. UndefinedObject, DuplicateObject, DuplicateTable."""
+    """Renames the index of a key, too. May raise UndefinedObject, DuplicateObject or DuplicateTable."""
     of = catalog.table(table)
     taken = names.constraint_names(of)
     if name not in taken:
@@ -388,7 +389,8 @@ def rename_constraint(catalog: Catalog, table: int, name: str, new_name: str) ->
 
 
 def rename_index(catalog: Catalog, table: int, name: str, new_name: str) -> Catalog:
-    """Renames the constraint, too, if the index is one. UndefinedObject, DuplicateTable, DuplicateObject."""
+    """Renames the constraint, too, if the index is one. May raise UndefinedObject, DuplicateTable or
+    DuplicateObject."""
     of = catalog.table(table)
     index = of.index(name)
     if (name and name == of.primary_key_name) or (index and index.is_constraint):
@@ -409,7 +411,7 @@ def _with_renamed_index(table: Table, name: str, new_name: str, only_constraints
 # -------------------------------------------------------------------- checks that several need
 
 def columns_named(table: Table, names: Sequence[str], what: str, *, may_repeat: bool = False) -> list[Column]:
-    """The columns of a key. UndefinedColumn, DuplicateColumn, ProgramLimitExceeded."""
+    """The columns of a key. May raise UndefinedColumn, DuplicateColumn or ProgramLimitExceeded."""
     _check_count(names, f"a {what}", table)
     columns: list[Column] = []
     for name in names:
@@ -431,7 +433,7 @@ def _check_count(columns: Sequence[object], what: str, table: Table) -> None:
 
 
 def require_columns(table: Table, ids: Iterable[int]) -> None:
-    """UndefinedColumn."""
+    """Raises UndefinedColumn unless the table has them all."""
     there = {column.id for column in table.columns}
     for number in ids:
         if number not in there:

@@ -106,7 +106,7 @@ def collection(name: str, validator: str = "") -> TableDefinition:
 # -------------------------------------------------------------------- databases and schemas
 
 def create_database(catalog: Catalog, name: str) -> Change:
-    """Creates its schema "public", too. DuplicateObject."""
+    """Creates its schema "public", too. May raise DuplicateObject."""
     database = Database(catalog.new_id(), names.checked(name))
     schema = Schema(catalog.new_id(), database.id, DEFAULT_SCHEMA)
     return Change(catalog.with_object(database).with_object(schema), created=database.id)
@@ -123,13 +123,13 @@ def drop_database(catalog: Catalog, database: int) -> Change:
 
 
 def create_schema(catalog: Catalog, database: int, name: str) -> Change:
-    """DuplicateSchema, ReservedName."""
+    """Raises DuplicateSchema or ReservedName if the name is not free."""
     schema = Schema(catalog.new_id(), database, _schema_name(name))
     return Change(catalog.with_object(schema), created=schema.id)
 
 
 def rename_schema(catalog: Catalog, schema: int, name: str) -> Catalog:
-    """DuplicateSchema, ReservedName."""
+    """Raises DuplicateSchema or ReservedName if the new name is not free."""
     of = catalog.schema_by_id(schema)
     if name == of.name:
         raise DuplicateSchema(f'schema "{name}" already exists')
@@ -223,7 +223,8 @@ def _rank(item: ConstraintDefinition) -> int:
 
 def new_column(table: str, others: Iterable[Column], number: int, definition: ColumnDefinition,
                is_flexible: bool = False) -> Column:
-    """DuplicateColumn, InvalidDefinition, InvalidParameterValue, SyntaxFailure."""
+    """Raises DuplicateColumn if the name is taken, and InvalidDefinition, InvalidParameterValue or SyntaxFailure if
+    the parts of the definition do not fit together."""
     name = names.checked(definition.name)
     if any(column.name == name for column in others):
         raise DuplicateColumn(f'column "{name}" specified more than once', table=table, column=name)
@@ -262,7 +263,8 @@ def check_expressions(table: Table, column: Column) -> None:
 
 def create_sequence(catalog: Catalog, schema: int, definition: SequenceDefinition, kind: Type = BIGINT,
                     owner: tuple[int, int] | None = None) -> Change:
-    """DuplicateTable, InvalidParameterValue, UndefinedSchema."""
+    """Raises UndefinedSchema if the schema is missing, DuplicateTable if the name is taken, and InvalidParameterValue
+    if the options contradict each other."""
     catalog.schema_by_id(schema)
     named = Sequence(catalog.new_id(), schema, names.checked(definition.name), owner=owner)
     sequence = _sequence(named, definition, kind)
@@ -271,13 +273,14 @@ def create_sequence(catalog: Catalog, schema: int, definition: SequenceDefinitio
 
 def alter_sequence(catalog: Catalog, sequence: int, definition: SequenceDefinition,
                    kind: Type | None = None) -> Catalog:
-    """Changes everything but name and owner to the definition; the counter continues. InvalidParameterValue."""
+    """Changes everything but name and owner to the definition; the counter continues. May raise
+    InvalidParameterValue."""
     old = catalog.sequence(sequence)
     return catalog.with_object(_sequence(old, definition, kind or Type(Kind.INT, old.bits)))
 
 
 def with_sequence_type(catalog: Catalog, sequence: int, kind: Type) -> Catalog:
-    """Limits that were those of the old type become those of the new one. InvalidParameterValue."""
+    """Limits that were those of the old type become those of the new one. May raise InvalidParameterValue."""
     old = catalog.sequence(sequence)
     limit = 1 << old.bits - 1
     return alter_sequence(catalog, sequence, SequenceDefinition(
@@ -297,7 +300,7 @@ def add_sequence(catalog: Catalog, table: int, column: int, definition: Sequence
 
 
 def _sequence(sequence: Sequence, definition: SequenceDefinition, kind: Type) -> Sequence:
-    """A copy with the definition's parameters. InvalidParameterValue."""
+    """A copy with the definition's parameters. May raise InvalidParameterValue."""
     low, high = -(1 << kind.bits - 1), (1 << kind.bits - 1) - 1
     step = definition.increment
     minimum = definition.minimum if definition.minimum is not None else 1 if step > 0 else low
@@ -393,7 +396,8 @@ def views_over(catalog: Catalog, number: int) -> list[View]:
 # -------------------------------------------------------------------- all relations
 
 def rename_view_column(catalog: Catalog, view: int, name: str, new_name: str) -> Catalog:
-    """UndefinedColumn, DuplicateColumn, ProgramLimitExceeded."""
+    """Raises UndefinedColumn if it is missing, DuplicateColumn if the new name is taken, and ProgramLimitExceeded if
+    that is too long."""
     of = catalog.view(view)
     if name not in of.column_names:
         raise UndefinedColumn(f'column "{name}" does not exist', table=of.name, column=name)
@@ -414,7 +418,7 @@ def move_relation(catalog: Catalog, number: int, schema: int) -> Catalog:
 
 
 def rename_relation(catalog: Catalog, number: int, name: str) -> Catalog:
-    """Renames a table, view or sequence. DuplicateTable, UndefinedTable."""
+    """Renames a table, view or sequence. May raise DuplicateTable or UndefinedTable."""
     of = catalog.relation(number)
     if name == of.name:
         raise DuplicateTable(f'relation "{name}" already exists', table=name)

@@ -23,7 +23,7 @@ from phantomdb.core.query.planning.rewrite import transform
 
 
 def create_domain(catalog: Catalog, domain: Domain) -> Change:
-    """`domain` has no id yet. DuplicateObject."""
+    """`domain` has no id yet. May raise DuplicateObject."""
     created = replace(domain, id=catalog.new_id(), name=names.checked(domain.name))
     return Change(catalog.with_object(created), created=created.id)
 
@@ -64,7 +64,7 @@ def users(catalog: Catalog, domain: int) -> Iterator[tuple[Table, Column]]:
 
 
 def add_check(catalog: Catalog, domain: Domain, check: Check, *, validates: bool = True) -> Change:
-    """`validates`: check existing rows, too. DuplicateObject."""
+    """`validates`: check existing rows, too. May raise DuplicateObject."""
     if any(other.name == check.name for other in domain.checks):
         raise DuplicateObject(f'constraint "{check.name}" for domain "{domain.name}" already exists')
     catalog = catalog.with_object(replace(domain, checks=(*domain.checks, check)))
@@ -78,7 +78,7 @@ def add_check(catalog: Catalog, domain: Domain, check: Check, *, validates: bool
 
 
 def drop_check(catalog: Catalog, domain: Domain, name: str) -> Change:
-    """UndefinedObject."""
+    """Raises UndefinedObject if the domain has no such check."""
     if not any(check.name == name for check in domain.checks):
         raise UndefinedObject(f'constraint "{name}" of domain "{domain.name}" does not exist')
     catalog = catalog.with_object(replace(domain, checks=tuple([
@@ -91,7 +91,7 @@ def drop_check(catalog: Catalog, domain: Domain, name: str) -> Change:
 
 
 def validate(catalog: Catalog, domain: Domain, name: str) -> Change:
-    """Checks the rows that are older than the condition. UndefinedObject."""
+    """Checks the rows that are older than the condition. May raise UndefinedObject."""
     if not any(check.name == name for check in domain.checks):
         raise UndefinedObject(f'constraint "{name}" of domain "{domain.name}" does not exist')
     return Change(catalog, tuple([ValidateCheck(table.id, f"{column.id} {name}")
@@ -110,7 +110,7 @@ def set_default(catalog: Catalog, domain: Domain, default: StoredExpression | No
 
 
 def drop_domain(catalog: Catalog, domain: Domain, cascade: bool) -> Change:
-    """CASCADE drops the columns of the domain, too. DependentObjects."""
+    """CASCADE drops the columns of the domain, too. May raise DependentObjects."""
     columns = list(users(catalog, domain.id))
     require_cascade(cascade, f"type {domain.name}", [f"column {column.name} of table {table.name}"
                                                      for table, column in columns])

@@ -23,7 +23,7 @@ from phantomdb.core.values import BOOL, Composite, Enumeration, Type
 
 
 def create_enumeration(catalog: Catalog, schema: int, name: str, labels: tuple[str, ...]) -> Change:
-    """DuplicateObject, InvalidParameterValue."""
+    """Raises DuplicateObject if the name is taken, and InvalidParameterValue for a label that is not valid."""
     for position, label in enumerate(labels):
         _check_label(label, labels[:position])
     created = Enumeration(catalog.new_id(), schema, names.checked(name), labels)
@@ -38,14 +38,15 @@ def _check_label(label: str, others: tuple[str, ...]) -> None:
 
 
 def add_label(catalog: Catalog, enumeration: Enumeration, label: str, position: int) -> Change:
-    """Inserts the label before the one at `position`. DuplicateObject, InvalidParameterValue."""
+    """Inserts the label before the one at `position`. May raise DuplicateObject or InvalidParameterValue."""
     labels = enumeration.labels
     _check_label(label, labels)
     return replace_type(catalog, replace(enumeration, labels=(*labels[:position], label, *labels[position:])))
 
 
 def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str) -> Change:
-    """Renames the label in expressions and in rows, which are rewritten. DuplicateObject, InvalidParameterValue."""
+    """Renames the label in expressions and in rows, which are rewritten. May raise DuplicateObject or
+    InvalidParameterValue."""
     labels = enumeration.labels
     if old not in labels:
         raise InvalidParameterValue(f'"{old}" is not an existing enum label')
@@ -132,7 +133,8 @@ def _with(value: Any, named: Enumeration | Composite) -> Any:
 
 
 def drop_enumeration(catalog: Catalog, enumeration: Enumeration, cascade: bool) -> Change:
-    """CASCADE drops columns of the type, and the views, functions and types that use it, too. DependentObjects."""
+    """CASCADE drops columns of the type, and the views, functions and types that use it, too. May raise
+    DependentObjects."""
     users = [item for item in catalog.objects.values() if item != enumeration and _uses(item, enumeration)]
     require_cascade(cascade, f"type {enumeration.name}", list(map(describe, users)))
     work: list[RowWork] = []

@@ -27,7 +27,7 @@ def calls(value: object, function: int) -> bool:
 
 
 def drop_function(catalog: Catalog, function: int, cascade: bool) -> Change:
-    """CASCADE drops the triggers, views, defaults, checks and indexes that call it, too. DependentObjects."""
+    """CASCADE drops the triggers, views, defaults, checks and indexes that call it, too. May raise DependentObjects."""
     named = catalog.get(function)
     if not isinstance(named, Function):                      # named twice, or dropped with another one
         return Change(catalog)
@@ -35,7 +35,7 @@ def drop_function(catalog: Catalog, function: int, cascade: bool) -> Change:
 
 
 def drop_composite(catalog: Catalog, composite: Composite, cascade: bool) -> Change:
-    """CASCADE drops the columns, functions, views and types that use it, too. DependentObjects."""
+    """CASCADE drops the columns, functions, views and types that use it, too. May raise DependentObjects."""
     def uses(value: object) -> bool:
         return any(isinstance(part, Composite) and part.id == composite.id for part in parts(value))
 

@@ -15,7 +15,7 @@ MAX_NAME_BYTES = 63                  # of UTF-8; as in PostgreSQL, whose parser 
 
 
 def checked(name: str) -> str:
-    """Returns the name. ProgramLimitExceeded, InvalidDefinition."""
+    """Returns the name. May raise ProgramLimitExceeded or InvalidDefinition."""
     if not name:
         raise InvalidDefinition("a name must not be empty")
     if len(name.encode()) > MAX_NAME_BYTES:

@@ -44,7 +44,7 @@ def all_relations(catalog: Catalog) -> list[Relation]:
 
 
 def place_at(table: Table, path: Path) -> Place:
-    """The column, or the field in a document, that a path names. UndefinedColumn."""
+    """The column, or the field in a document, that a path names. May raise UndefinedColumn."""
     column = table.column(path[0])
     if table.is_flexible and path != (FLEXIBLE_KEY,):
         fields = table.column(FLEXIBLE_FIELDS)

@@ -131,7 +131,7 @@ class SequenceStore:
 
     def set(self, sequence: Sequence, value: int, is_called: bool = True) -> None:
         """The next value is the one after `value`, or `value` itself with is_called=False (setval). A rollback does not
-        undo this. NumericValueOutOfRange."""
+        undo this. May raise NumericValueOutOfRange."""
         if not sequence.minimum <= value <= sequence.maximum:
             raise NumericValueOutOfRange(f'setval: value {value} is out of bounds for sequence "{sequence.name}" '
                                          f"({sequence.minimum}..{sequence.maximum})")

@@ -68,7 +68,7 @@ def load_version(reader: Reader) -> int:
 
 
 def load(reader: Reader, new_id: Callable[[], int]) -> Catalog:
-    """The catalog as the reader sees it. CorruptionError."""
+    """The catalog as the reader sees it. May raise CorruptionError."""
     objects = dict(IMPLIED)
     for key, data in reader.scan(OBJECTS, after(OBJECTS)):
         number = int.from_bytes(key[1:], "big")
@@ -145,7 +145,7 @@ def load_statistics(reader: Reader, table: int) -> TableStatistics | None:
 
 
 def all_statistics(reader: Reader) -> dict[int, TableStatistics]:
-    """By table. CorruptionError."""
+    """By table. May raise CorruptionError."""
     return {int.from_bytes(key[1:], "big"): decode(data, TableStatistics)
             for key, data in reader.scan(STATISTICS, after(STATISTICS))}
 
@@ -196,7 +196,7 @@ class CatalogCache:
             return self._known(TransactionKeySpace(transaction.core, CATALOG_PREFIX))
 
     def as_of(self, timestamp: int) -> Catalog:
-        """The committed catalog as of a commit timestamp (0: now). SnapshotTooOld."""
+        """The committed catalog as of a commit timestamp (0: now). May raise SnapshotTooOld."""
         with self._keys.snapshot_at(timestamp) as snapshot:
             row, catalog, timestamp = snapshot.get(VERSION_KEY), self._known(snapshot), snapshot.timestamp
         now = self._keys.get(VERSION_KEY)

@@ -12,7 +12,7 @@ from phantomdb.core.errors.statements import DuplicateObject, UndefinedObject
 
 
 def create_trigger(catalog: Catalog, table: int, trigger: Trigger, may_replace: bool) -> Change:
-    """DuplicateObject."""
+    """Raises DuplicateObject if the name is taken and `may_replace` is false."""
     of, name = catalog.table(table), names.checked(trigger.name)
     if not may_replace and any(other.name == name for other in of.triggers):
         raise DuplicateObject(f'trigger "{name}" for relation "{of.name}" already exists', table=of.name)
@@ -21,7 +21,7 @@ def create_trigger(catalog: Catalog, table: int, trigger: Trigger, may_replace: 
 
 
 def drop_trigger(catalog: Catalog, table: int, name: str) -> Change:
-    """UndefinedObject."""
+    """Raises UndefinedObject if the table has no such trigger."""
     of = catalog.table(table)
     dropped = _named(of, name)
     return Change(catalog.with_object(replace(of, triggers=tuple([
@@ -36,14 +36,14 @@ def uses_column(trigger: Trigger, column: int) -> bool:
 
 
 def rename_trigger(catalog: Catalog, table: int, name: str, new_name: str) -> Change:
-    """UndefinedObject, DuplicateObject."""
+    """Raises UndefinedObject if it is missing, and DuplicateObject if the new name is taken."""
     trigger = _named(catalog.table(table), name)
     return create_trigger(drop_trigger(catalog, table, name).catalog, table,
                           replace(trigger, name=names.checked(new_name)), False)
 
 
 def enable_triggers(catalog: Catalog, table: int, name: str | None, is_enabled: bool) -> Change:
-    """`name` None: all of the table. UndefinedObject."""
+    """`name` None: all of the table. May raise UndefinedObject."""
     of = catalog.table(table)
     meant = of.triggers if name is None else (_named(of, name),)
     return Change(catalog.with_object(replace(of, triggers=tuple([

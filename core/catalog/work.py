@@ -21,7 +21,7 @@ class DropRange(Struct, frozen=True):
 
 
 class BuildIndex(Struct, frozen=True):
-    """Adds the entries of rows that are older than the index. UniqueViolation."""
+    """Adds the entries of rows that are older than the index. May raise UniqueViolation."""
 
     table: int
     index: int
@@ -36,7 +36,7 @@ class FillColumn(Struct, frozen=True):
 
 class RewriteRows(Struct, frozen=True):
     """Converts the rows of `before` to rows of `after`, which has another primary key, and their index entries, which
-    contain it. NotNullViolation, UniqueViolation."""
+    contain it. May raise NotNullViolation or UniqueViolation."""
 
     before: Table
     after: Table
@@ -59,28 +59,28 @@ class ConvertColumn(Struct, frozen=True):
 
 
 class ValidateNotNull(Struct, frozen=True):
-    """Checks that no row has NULL in the column. NotNullViolation."""
+    """Checks that no row has NULL in the column. May raise NotNullViolation."""
 
     table: int
     column: int
 
 
 class ValidateCheck(Struct, frozen=True):
-    """Checks that the condition is false for no row. CheckViolation."""
+    """Checks that the condition is false for no row. May raise CheckViolation."""
 
     table: int
     name: str
 
 
 class ValidateForeignKey(Struct, frozen=True):
-    """Checks that every row has its parent. ForeignKeyViolation."""
+    """Checks that every row has its parent. May raise ForeignKeyViolation."""
 
     table: int
     name: str
 
 
 class RefuseRows(Struct, frozen=True):
-    """Checks that the condition is true for no row of a table, which `before` describes. CheckViolation."""
+    """Checks that the condition is true for no row of a table, which `before` describes. May raise CheckViolation."""
 
     table: int
     before: Table

@@ -41,7 +41,7 @@ def export(result: RowStream, path: str, form: FileFormat, report: Report | None
 
 @contextmanager
 def appearing(path: str) -> Iterator[IO[bytes]]:
-    """A file to write to. An existing file is replaced only when the new one is complete. StorageError."""
+    """A file to write to. An existing file is replaced only when the new one is complete. May raise StorageError."""
     if os.path.exists(path) and (not os.path.isfile(path) or os.path.abspath(path).startswith("/dev/")):
         with opened(path, "wb") as file:                         # a pipe, a device, standard output
             yield file

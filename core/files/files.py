@@ -59,7 +59,7 @@ class _ReportingFile(io.FileIO):
 
 
 def opened(path: str, mode: str = "rb", report: Report | None = None) -> IO[bytes]:
-    """FileMissing, StorageError."""
+    """Raises FileMissing or StorageError if the file cannot be opened."""
     try:
         return open(path, mode) if report is None else io.BufferedReader(_ReportingFile(path, report), BLOCK_BYTES)
     except FileNotFoundError as error:
@@ -84,7 +84,7 @@ def spooled(file: IO[bytes], folder: str | None = None) -> Iterator[str]:
 
 @contextmanager
 def nesting_checked() -> Iterator[None]:
-    """For all that is done with the values of a file. LimitExceeded."""
+    """For all that is done with the values of a file. May raise LimitExceeded."""
     try:
         yield
     except RecursionError:
@@ -112,7 +112,8 @@ def match_header(header: Sequence[str], names: Sequence[str]) -> None:
 
 
 def encoding_named(name: str, *, is_any: bool = False) -> str:
-    """Python's name for an encoding. A line break must be one byte in it, unless `is_any`. InvalidParameterValue."""
+    """Python's name for an encoding. A line break must be one byte in it, unless `is_any`. May raise
+    InvalidParameterValue."""
     try:
         encoding = codecs.lookup(re.sub(r"(?i)^win(?=\d)", "cp", name.replace("SQL_ASCII", "ascii"))).name
         if "\n".encode(encoding) == b"\n" or (is_any and b"\n" in "\n".encode(encoding)):

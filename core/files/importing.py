@@ -128,7 +128,7 @@ def load_path(run: Callable[[Import], Done], table: str, path: str, columns: Seq
 
 def load_job(table: str, path: str, columns: Sequence[str] | None, schema: str, create: bool, form: Mapping[str, Any]
              ) -> Import:
-    """What load() asks of an import. InvalidArgument."""
+    """What load() asks of an import. May raise InvalidArgument."""
     unknown = form.keys() - set(Form.__struct_fields__)
     if unknown:
         raise InvalidArgument(f"load() has no option {min(unknown)}; it has {', '.join(Form.__struct_fields__)}")

@@ -12,7 +12,7 @@ from phantomdb.core.files.files import opened, spooled
 
 @contextmanager
 def opened_script(path: str, encoding: str | None = None) -> Iterator[tuple[TextIO, list[str]]]:
-    """(its text, what was guessed). BadFileFormat, CharacterNotInRepertoire, FileMissing."""
+    """(its text, what was guessed). May raise BadFileFormat, CharacterNotInRepertoire or FileMissing."""
     with ExitStack() as stack:
         if not os.path.isfile(path):                         # a pipe can be read only once
             path = stack.enter_context(spooled(stack.enter_context(opened(path))))

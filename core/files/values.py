@@ -125,7 +125,7 @@ def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[A
 
 
 def typed_by_arrow(column: pa.Array, target: Type) -> tuple[pa.Array, Type]:
-    """A plain array and its type, which is `target` if Arrow could convert it. FeatureNotSupported."""
+    """A plain array and its type, which is `target` if Arrow could convert it. May raise FeatureNotSupported."""
     source, read = source_type(column.type), None
     if source.kind is Kind.TEXT and target.kind is not Kind.TEXT:
         read = _read_by_arrow(column, target)
@@ -341,7 +341,7 @@ def _intervals(column: pa.Array) -> pa.Array:
 
 
 def source_type(kind: pa.DataType) -> Type:
-    """Our type of Arrow data, after plain_array. FeatureNotSupported."""
+    """Our type of Arrow data, after plain_array. May raise FeatureNotSupported."""
     import pyarrow as pa
     types = pa.types
     simple = {pa.bool_(): BOOL, pa.int16(): SMALLINT, pa.int32(): INT, pa.int64(): BIGINT, pa.float32(): REAL,
@@ -369,7 +369,7 @@ def _number_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
 
 
 def column_type(kind: pa.DataType) -> Type:
-    """The type of a column for Arrow data of any type. FeatureNotSupported."""
+    """The type of a column for Arrow data of any type. May raise FeatureNotSupported."""
     import pyarrow as pa
     if isinstance(kind, pa.BaseExtensionType) and kind.extension_name in _EXTENSIONS:
         return _EXTENSIONS[kind.extension_name]

@@ -32,7 +32,7 @@ class Notification(NamedTuple):
 
 
 def check_channel(channel: str) -> None:
-    """InvalidParameterValue."""
+    """Raises InvalidParameterValue if that is no name for a channel."""
     if not isinstance(channel, str) or not channel or "\0" in channel:       # type: ignore[redundant-expr]
         raise InvalidParameterValue("a channel name is a text that is not empty")
     if len(channel.encode()) > CHANNEL_BYTES_MAX:
@@ -40,7 +40,7 @@ def check_channel(channel: str) -> None:
 
 
 def write(transaction: TransactionCore, database: str, channel: str, payload: str, sender: int) -> None:
-    """InvalidParameterValue."""
+    """Raises InvalidParameterValue if the channel or the payload is not valid."""
     check_channel(channel)
     if len(payload.encode()) > PAYLOAD_BYTES_MAX:
         raise InvalidParameterValue(f"payload string too long: it may have {PAYLOAD_BYTES_MAX:,} bytes; send the key "

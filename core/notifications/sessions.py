@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 def listen(session: SessionState, channel: str) -> None:
     """LISTEN. Notifications are collected from now on; the frontend hands them out once the transaction has committed,
-    and then makes the listener's channels those of the session. FeatureNotSupported."""
+    and then makes the listener's channels those of the session. May raise FeatureNotSupported."""
     backend = session.backend
     if backend.wake is None:
         raise FeatureNotSupported(f"LISTEN outside PostgreSQL's protocol; a program calls db.listen({channel!r})",

@@ -296,7 +296,7 @@ class Builder:
         return value
 
     def field(self, value: plan.Expression, name: str) -> plan.Expression:
-        """A field of a value of a composite type. UndefinedColumn."""
+        """A field of a value of a composite type. May raise UndefinedColumn."""
         row = value.type.composite
         assert row is not None
         if name not in row.names:
@@ -506,7 +506,7 @@ def type_of_value(value: object) -> Type:
 
 
 def _json_type(value: object) -> Type:
-    """The type JSON, after checking that `value` can be encoded. FeatureNotSupported, LimitExceeded."""
+    """The type JSON, after checking that `value` can be encoded. May raise FeatureNotSupported or LimitExceeded."""
     from phantomdb.core import values as v
     from phantomdb.core._ext.values import document
     if value is not v.JSON_NULL:

@@ -158,7 +158,7 @@ class QueryEngine:
         return None if self._temporary is None else self._temporary.name
 
     def table_ids(self, names: Iterable[str]) -> list[int]:
-        """The ids of tables of the database "main", each named "table" or "schema.table". UndefinedTable."""
+        """The ids of tables of the database "main", each named "table" or "schema.table". May raise UndefinedTable."""
         catalog = self.tables.catalogs.as_of(0)
         ids = []
         for name in names:

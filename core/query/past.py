@@ -19,7 +19,7 @@ def begin_at(store: LocalStore, timestamp: int) -> TransactionCore:
 
 
 def past_timestamp(value: Any, now: datetime.datetime, store: LocalStore) -> int:
-    """moment_of(), for reading. ClockWasAhead."""
+    """moment_of(), for reading. May raise ClockWasAhead."""
     timestamp = moment_of(value, now)
     if not isinstance(value, int) and not (isinstance(value, str) and value.strip().isdigit()):
         store.check_moment(timestamp)

@@ -63,7 +63,7 @@ class Cancellation:
         self.cancel()
 
     def check(self) -> None:
-        """StatementCancelled, StatementTimeout."""
+        """Raises StatementCancelled or StatementTimeout if the statement must stop."""
         if (self.is_cancelled or self.deadline is not None) and (reason := self.reason()) is not None:
             raise reason
 

@@ -33,7 +33,7 @@ def check_tables(rows: RowTransaction) -> dict[str, int]:
 
 
 def check_table(rows: RowTransaction, table: Table) -> tuple[int, int]:
-    """(rows, entries in all indexes), including expired ones. CorruptionError."""
+    """(rows, entries in all indexes), including expired ones. May raise CorruptionError."""
     layout = rows.layout(table.id)
     indexes = [index for index in layout.indexes if index.index.state is IndexState.PUBLIC]
     expected = [0] * len(indexes)

@@ -126,12 +126,12 @@ class RowTransaction(RowsFields):
         return self._pending
 
     def check_deferred(self) -> None:
-        """Called before the commit: verifies every deferred constraint. IntegrityViolation."""
+        """Called before the commit: verifies every deferred constraint. May raise IntegrityViolation."""
         if self._pending is not None:
             self._pending.check_now()
 
     def layout(self, table: int) -> TableLayout:
-        """UndefinedTable."""
+        """Raises UndefinedTable if there is no such table."""
         return self.layouts.of(self.catalog.table(table))
 
     def keep_same(self, keys: TransactionKeySpace, key: bytes) -> None:
@@ -202,7 +202,7 @@ class DeferrableCheck(Protocol):
         """None: it was dropped in the meantime."""
 
     def verify(self, rows: RowTransaction) -> None:
-        """IntegrityViolation."""
+        """Raises IntegrityViolation if the constraint does not hold."""
 
 
 class PendingChecks:
@@ -220,7 +220,7 @@ class PendingChecks:
 
     def set_mode(self, names: Collection[tuple[int, str]] | None, is_deferred: bool) -> None:
         """SET CONSTRAINTS for the given (table, constraint name) pairs, or for all deferrable constraints. Constraints
-        that become immediate are checked at once. IntegrityViolation."""
+        that become immediate are checked at once. May raise IntegrityViolation."""
         of_all, of_named = self._rows.constraint_modes or _AS_DECLARED
         self._rows.constraint_modes = ConstraintModes(is_deferred) if names is None else ConstraintModes(
             of_all, {**of_named, **dict.fromkeys(names, is_deferred)})
@@ -239,7 +239,8 @@ class PendingChecks:
         return True
 
     def check_now(self, names: Collection[tuple[int, str]] | None = None) -> None:
-        """Runs the deferred checks: all, or those of the given (table, constraint name) pairs. IntegrityViolation."""
+        """Runs the deferred checks: all, or those of the given (table, constraint name) pairs. May raise
+        IntegrityViolation."""
         for check in list(self._checks):
             if names is None or ((constraint := check.constraint(self._rows)) is not None and (
                     constraint[0].id, constraint[1].name) in names):

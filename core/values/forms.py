@@ -207,7 +207,7 @@ def offset_in(zone: datetime.tzinfo) -> int:
 
 
 def moment_on(day: datetime.date, text: str) -> datetime.datetime:
-    """The moment at which a time with a zone comes on a day. DatetimeOutOfRange."""
+    """The moment at which a time with a zone comes on a day. May raise DatetimeOutOfRange."""
     clock, offset = split_clock(text)
     try:
         return datetime.datetime(day.year, day.month, day.day, tzinfo=datetime.UTC) + datetime.timedelta(

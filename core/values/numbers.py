@@ -90,7 +90,7 @@ def read_float(text: str, bits: int) -> float:
 
 
 def read_digits(text: str) -> Decimal:
-    """The number that `text` writes with digits, a point and an exponent. NumericValueOutOfRange."""
+    """The number that `text` writes with digits, a point and an exponent. May raise NumericValueOutOfRange."""
     try:
         value = EXACT.create_decimal(text)
     except Overflow:

@@ -22,7 +22,7 @@ def write_record(fields: Iterable[str | None]) -> str:
 
 @lru_cache(maxsize=8)                    # a query asks for the fields of one value in a row
 def read_record(text: str) -> tuple[str | None, ...]:
-    """The texts of the fields. InvalidTextRepresentation."""
+    """The texts of the fields. May raise InvalidTextRepresentation."""
     inner, at, fields = text.strip(), 1, list[str | None]()
     while inner.startswith("(") and (match := _FIELD.match(inner, at)) is not None:
         written, at = match[1], match.end()

@@ -50,7 +50,7 @@ class Collation:
     """A collation. `document` has the form of PyMongo's Collation.document."""
 
     def __init__(self, document: Mapping[str, Any]) -> None:
-        """BadValue, CommandNotSupported."""
+        """Raises BadValue if the document is no collation, and CommandNotSupported for an option that we lack."""
         options = dict(document)
         self.document = document
         self._locale, self._strength = options.pop("locale", None), options.pop("strength", STRENGTH)

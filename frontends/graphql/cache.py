@@ -49,7 +49,7 @@ class CachedSchema:
         self.requests: Bounded[tuple[str, str | None], tuple[Operation, Request]] = Bounded(CACHED_TEXTS)
 
     def operations(self, text: str) -> dict[str, Operation]:
-        """RequestError."""
+        """Raises RequestError if the text is no valid document."""
         parsed = self._texts.get(text)
         if parsed is None:
             parsed = read_operations(self.schema, text)
@@ -128,7 +128,8 @@ class GraphqlCache:
     # ---------------------------------------------------------------- persisted texts
 
     def text_of(self, text: str | None, extensions: Any, limits: Limits, stored: StoredOperations) -> str:
-        """The text of a request; `extensions` may name it by a persistedQuery, as Apollo's clients do. RequestError."""
+        """The text of a request; `extensions` may name it by a persistedQuery, as Apollo's clients do. May raise
+        RequestError."""
         persisted = extensions.get("persistedQuery") if isinstance(extensions, dict) else None
         digest = persisted.get("sha256Hash") if isinstance(persisted, dict) else None
         if isinstance(digest, str):

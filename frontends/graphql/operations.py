@@ -141,7 +141,7 @@ class Operation:
         return Request(compiled, parameters, variables)
 
     def variables(self, inputs: Mapping[str, Any]) -> tuple[VariableValues, VariableValues, Hashable, list[Any]]:
-        """(variables, the same with Slots, their form, parameters). RequestError."""
+        """(variables, the same with Slots, their form, parameters). May raise RequestError."""
         if not self.definition.variable_definitions:
             return _NO_VARIABLES, _NO_VARIABLES, (), []
         values = get_variable_values(self.schema.graphql, self.definition.variable_definitions, dict(inputs), 10)
@@ -202,7 +202,7 @@ def _with_location(error: GraphQLError | PhantomError, node: FieldNode) -> Graph
 
 
 def read_operations(schema: Schema, text: str) -> dict[str, Operation]:
-    """The operations of a document by name, "" for one without. RequestError."""
+    """The operations of a document by name, "" for one without. May raise RequestError."""
     limits = schema.limits
     if limits.text_bytes is not None and len(text) > limits.text_bytes:
         raise RequestError([GraphQLError(f"A document may have {limits.text_bytes} bytes.")], DOCUMENT_TOO_LARGE)
@@ -214,7 +214,7 @@ def read_operations(schema: Schema, text: str) -> dict[str, Operation]:
 
 
 def operations_of(schema: Schema, document: DocumentNode) -> dict[str, Operation]:
-    """The same for a parsed document. RequestError."""
+    """The same for a parsed document. May raise RequestError."""
     errors = validate(schema.graphql, document, _RULES)
     if errors:
         raise RequestError(errors if schema.limits.introspection else without_suggestions(errors), VALIDATION_FAILED)
@@ -224,7 +224,7 @@ def operations_of(schema: Schema, document: DocumentNode) -> dict[str, Operation
 
 
 def select_operation(operations: Mapping[str, Operation], name: str | None) -> Operation:
-    """The operation that a request runs. RequestError."""
+    """The operation that a request runs. May raise RequestError."""
     if name:
         if name not in operations:
             raise RequestError([GraphQLError(f"Unknown operation named '{name}'.")], OPERATION_NOT_FOUND)

@@ -279,7 +279,7 @@ class Backend:
         return portal if portal is None or portal.cursor is None or portal.cursor is self._sql.cursor(name) else None
 
     def _declared(self, name: str) -> RowFormat:
-        """The format of a cursor that DECLARE has made. UndefinedCursor."""
+        """The format of a cursor that DECLARE has made. May raise UndefinedCursor."""
         if (cursor := self._sql.cursor(name)) is None:
             raise UndefinedCursor(f'portal "{name}" does not exist')
         return RowFormat(cursor.columns, BINARY_FORMAT if cursor.is_binary else TEXT_FORMAT, self._output.encoding)

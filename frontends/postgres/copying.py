@@ -34,7 +34,7 @@ class Incoming:
             raise StorageError("the data of COPY cannot be stored", path=folder, errno=error.errno) from None
 
     def add(self, data: bytes) -> None:
-        """LimitExceeded."""
+        """Raises LimitExceeded if that is more than one COPY may bring."""
         self._left -= len(data)
         if self._left < 0:
             raise LimitExceeded(f"COPY takes at most {self._bytes_max:,} bytes here (--file-bytes-max)")

@@ -60,7 +60,8 @@ def depends_on_settings(types: Sequence[Type]) -> bool:
 
 
 class RowFormat:
-    """The rows of a statement as a client gets them. `head` is RowDescription, or NoData. UntranslatableCharacter."""
+    """The rows of a statement as a client gets them. `head` is RowDescription, or NoData. May raise
+    UntranslatableCharacter."""
 
     def __init__(self, columns: Columns | None, formats: bytes, encoding: str,
                  origins: Sequence[tuple[int, int]] | None = None) -> None:

@@ -54,7 +54,7 @@ _MILLISECONDS = {"us": 0.001, "ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000,
 # -------------------------------------------------------------------- checks
 
 def is_true(text: str, name: str) -> bool:
-    """As PostgreSQL reads a boolean setting. InvalidParameterValue."""
+    """As PostgreSQL reads a boolean setting. May raise InvalidParameterValue."""
     word = text.strip().lower()
     if word in _TRUE:
         return True
@@ -278,7 +278,7 @@ _OF_THE_USER = ("session_authorization", "role")
 
 
 def value_of(session: Session, name: str) -> str:
-    """The value that SHOW gives. UndefinedObject."""
+    """The value that SHOW gives. May raise UndefinedObject."""
     if name == "transaction_isolation":
         asked = session.settings.get(name) or session.settings.get(f"default_{name}")
         is_uncommitted = asked == _UNCOMMITTED and session.isolation == LEVELS[_UNCOMMITTED]
@@ -302,7 +302,7 @@ def value_of(session: Session, name: str) -> str:
 
 
 def set_value(session: Session, name: str, value: str | None, *, is_local: bool = False) -> None:
-    """`value` None: the default. UndefinedObject, InvalidParameterValue, FeatureNotSupported."""
+    """`value` None: the default. May raise UndefinedObject, InvalidParameterValue or FeatureNotSupported."""
     setting = SETTINGS.get(name)
     if setting is None:
         if "." not in name:

@@ -131,7 +131,8 @@ class Statements:
         return statements
 
     def type_of(self, oid: int) -> Type | None:
-        """The type that a client names by its id; None for 0 and `unknown`. UndefinedObject, FeatureNotSupported."""
+        """The type that a client names by its id; None for 0 and `unknown`. May raise UndefinedObject or
+        FeatureNotSupported."""
         if oid in (0, _UNKNOWN):
             return None
         if oid == VOID_OID:

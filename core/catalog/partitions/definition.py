@@ -55,7 +55,8 @@ from phantomdb.core.query.planning.rewrite import transform
 
 def in_step(catalog: Catalog, number: int, partitions: Iterable[int] | None = None) -> Change:
     """Derives again what follows from the root with this id and from the bounds: the check that each row has a
-    partition, and the views and declarations of `partitions`, or of all. InvalidDefinition, FeatureNotSupported."""
+    partition, and the views and declarations of `partitions`, or of all. May raise InvalidDefinition or
+    FeatureNotSupported."""
     root, work, views = catalog.table(number), list[RowWork](), list[Table | View]()
     _require_key_columns(root, shown.as_table(catalog, root), root.partitioning)
     for below in tree.descendants(catalog, number) if partitions is None else partitions:
@@ -141,7 +142,8 @@ def _without_inherited(catalog: Catalog, own: Table) -> tuple[Table, list[tuple[
 
 
 def _declaring(catalog: Catalog, root: Table, own: Table) -> Table:
-    """The root with the declarations of a partition; in_step() limits them to its rows. FeatureNotSupported."""
+    """The root with the declarations of a partition; in_step() limits them to its rows. May raise
+    FeatureNotSupported."""
     for key in own.foreign_keys:
         updates = {key.on_delete, key.on_update} & {Action.SET_NULL, Action.SET_DEFAULT} or (
             key.on_update is Action.CASCADE)
@@ -308,7 +310,7 @@ def _dropped_indexes(root: Table, partitions: Sequence[int]) -> list[DropRange]:
 
 
 def drop(catalog: Catalog, number: int, cascade: bool) -> Change:
-    """Drops a partition with its rows. DependentObjects."""
+    """Drops a partition with its rows. May raise DependentObjects."""
     if catalog.get(number) is None:                          # it went with another one
         return Change(catalog)
     root, parent = tree.root_of(catalog, number), _parent_of(catalog, number)

@@ -61,7 +61,7 @@ _FIXED = {16: struct.Struct(">?"), 20: _INT64, 21: _INT16, 23: _INT32, 700: stru
 
 
 def decoded(data: bytes, encoding: str = "utf-8") -> str:
-    """A client's bytes as text. CharacterNotInRepertoire."""
+    """A client's bytes as text. May raise CharacterNotInRepertoire."""
     try:
         if 0 not in data:
             return data.decode(encoding)
@@ -72,7 +72,7 @@ def decoded(data: bytes, encoding: str = "utf-8") -> str:
 
 
 def encoded(text: str, encoding: str) -> bytes:
-    """Text for a client. UntranslatableCharacter."""
+    """Text for a client. May raise UntranslatableCharacter."""
     try:
         return text.encode(encoding)
     except UnicodeEncodeError as error:

@@ -103,7 +103,7 @@ def find_relation(text: str) -> int | None:
 
 
 def relation_oid(text: str) -> int:
-    """UndefinedTable."""
+    """Raises UndefinedTable if the text names none."""
     number = 0 if text == "-" else find_relation(text)
     if number is None:
         raise UndefinedTable(f'relation "{".".join(parse_ident(text))}" does not exist')
@@ -131,7 +131,7 @@ def find_schema(text: str) -> int | None:
 
 
 def schema_oid(text: str) -> int:
-    """UndefinedSchema."""
+    """Raises UndefinedSchema if the text names none."""
     if (number := find_schema(text)) is None:
         raise UndefinedSchema(f'schema "{parse_ident(text)[-1]}" does not exist')
     return number
@@ -164,7 +164,7 @@ def find_type(text: str) -> int | None:
 
 
 def oid_of_type(text: str) -> int:
-    """UndefinedObject."""
+    """Raises UndefinedObject if the text names no type."""
     if (number := 0 if text == "-" else find_type(text)) is None:
         raise UndefinedObject(f'type "{text}" does not exist')
     return number

@@ -139,7 +139,7 @@ def _spellings(column: Column, spellings: Sequence[Spelling]) -> list[Spelling]:
 
 
 class Decision:
-    """The readings of all columns of a file. AmbiguousFile."""
+    """The readings of all columns of a file. May raise AmbiguousFile."""
 
     def __init__(self, names: Sequence[str], columns: Sequence[Column], hints: Hints,
                  option: Callable[[str, str], str]) -> None:

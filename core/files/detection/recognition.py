@@ -66,7 +66,7 @@ class Recognized(NamedTuple):
 @contextmanager
 def recognized(path: str, name: str, kind: str | None, encoding: str | None, option: Callable[[str, str], str],
                folder: str | None = None) -> Iterator[Recognized]:
-    """`folder`: for temporary files. BadFileFormat, CharacterNotInRepertoire, FileMissing."""
+    """`folder`: for temporary files. May raise BadFileFormat, CharacterNotInRepertoire or FileMissing."""
     notes: list[str] = []
     with ExitStack() as stack:
         new_file = partial(_temporary, stack, folder)
@@ -86,7 +86,7 @@ def recognized(path: str, name: str, kind: str | None, encoding: str | None, opt
 
 
 def kind_of(path: str, name: str) -> str:
-    """What a file is, by its first bytes and its name. BadFileFormat, FileMissing."""
+    """What a file is, by its first bytes and its name. May raise BadFileFormat or FileMissing."""
     with opened(path) as file:
         head = file.read(4096)
     packed = _packed(head)

@@ -53,7 +53,7 @@ class Form(Struct, frozen=True):
     sheet: str | None = None
 
     def __post_init__(self) -> None:
-        """InvalidParameterValue."""
+        """Raises InvalidParameterValue for an option that is not valid."""
         if self.skip is not None and self.skip < 0:
             raise InvalidParameterValue("skip is a number of lines")
         for name, value, choices in (("format", self.kind, KINDS), ("decimal", self.decimal, (".", ",")),
@@ -128,7 +128,7 @@ class SourceFile:
 
     def look(self, report: Report | None = None, targets: Sequence[Type | None] | None = None) -> list[Type]:
         """Reads the whole file and returns the types of its columns. `targets`: their types where these are already
-        known. AmbiguousFile."""
+        known. May raise AmbiguousFile."""
         if not self.names:
             return []
         null = self.form.null

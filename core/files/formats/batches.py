@@ -44,7 +44,7 @@ def require_narrow(path: str) -> None:
 
 
 def header_of(path: str, form: FileFormat) -> list[str]:
-    """The fields of the first line of a text or CSV file. BadFileFormat."""
+    """The fields of the first line of a text or CSV file. May raise BadFileFormat."""
     if form.kind == "csv":
         from phantomdb.core.files.formats.csv import first_record
         fields = first_record(path, form)

@@ -51,7 +51,7 @@ def batches(path: str, kind: str, names: Sequence[str], is_named: bool, report: 
 
 
 def _next(batches: Iterator[pa.RecordBatch], done: int) -> pa.RecordBatch | None:
-    """None at the end of the file. BadFileFormat."""
+    """None at the end of the file. May raise BadFileFormat."""
     import pyarrow as pa
     try:
         return next(batches, None)
@@ -60,7 +60,7 @@ def _next(batches: Iterator[pa.RecordBatch], done: int) -> pa.RecordBatch | None
 
 
 def schema_of(path: str, kind: str) -> pa.Schema:
-    """The schema of a Parquet or Arrow file. BadFileFormat."""
+    """The schema of a Parquet or Arrow file. May raise BadFileFormat."""
     with opened(path) as file:
         return _opened(file, kind)[0]
 

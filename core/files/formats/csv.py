@@ -68,7 +68,8 @@ class _Blocks:
         return self.read(only_first=False)
 
     def read(self, *, only_first: bool) -> Iterator[bytes]:
-        """`only_first`: one record, and no more of the file than it needs. BadFileFormat, CharacterNotInRepertoire."""
+        """`only_first`: one record, and no more of the file than it needs. May raise BadFileFormat or
+        CharacterNotInRepertoire."""
         data = b""
         while more := self._read(max(BLOCK_BYTES, len(data))):
             data += more
@@ -199,7 +200,8 @@ class _Lines:
 
 def batches(path: str, form: FileFormat, names: Sequence[str], report: Report | None = None,
             dropped: Callable[[int], None] | None = None) -> Iterator[Batch]:
-    """`dropped` is called with the number of empty rows skipped. BadFileFormat, CharacterNotInRepertoire."""
+    """`dropped` is called with the number of empty rows skipped. May raise BadFileFormat or
+    CharacterNotInRepertoire."""
     first = first_record(path, form)
     if not first or not names:
         return

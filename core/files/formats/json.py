@@ -38,7 +38,7 @@ Arrange = Callable[[Iterator[Item]], Iterator[Item]]
 
 
 def items(path: str, report: Report | None = None) -> Iterator[Item]:
-    """BadFileFormat."""
+    """Raises BadFileFormat where the file is no JSON."""
     with opened(path, report=report) as file:
         start = file.read(4096).removeprefix(codecs.BOM_UTF8).lstrip()
         file.seek(0)
@@ -174,7 +174,7 @@ def _batch(names: Sequence[str], rows: Sequence[dict[str, Any]], locations: Sequ
 
 
 def names_of(path: str, arrange: Arrange = iter) -> list[str]:
-    """The names of all fields, in the order in which they first come. BadFileFormat."""
+    """The names of all fields, in the order in which they first come. May raise BadFileFormat."""
     import msgspec
     decoder = msgspec.json.Decoder(dict[str, msgspec.Raw])
     names: dict[str, None] = {}

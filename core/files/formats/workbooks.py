@@ -29,7 +29,7 @@ class Sheet(NamedTuple):
 
 
 def read_sheet(file: IO[bytes], name: str | None) -> Sheet:
-    """The sheet of this name, else the first that has a table. BadFileFormat."""
+    """The sheet of this name, else the first that has a table. May raise BadFileFormat."""
     import python_calamine as calamine
     try:
         book = calamine.CalamineWorkbook.from_filelike(file)
@@ -92,7 +92,8 @@ def text_of(cell: Any) -> str | None:
 
 def write_sheet(names: Sequence[str], types: Sequence[Type], batches: Iterable[Sequence[Sequence[Any]]],
                 file: IO[bytes]) -> int:
-    """Returns the number of rows. Cells are typed, so a text such as =1+1 or 007 stays text. FeatureNotSupported."""
+    """Returns the number of rows. Cells are typed, so a text such as =1+1 or 007 stays text. May raise
+    FeatureNotSupported."""
     import xlsxwriter
     with xlsxwriter.Workbook(file, {
             "constant_memory": True, "strings_to_formulas": False, "strings_to_urls": False,

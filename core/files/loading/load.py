@@ -100,7 +100,7 @@ def reader_of(data: Any) -> pa.RecordBatchReader:
 
 
 def new_table(table: str, data: Any, columns: Sequence[str] | None, schema: str) -> tuple[Any, str]:
-    """(a one-time reader of the data, a CREATE TABLE statement for it). FeatureNotSupported."""
+    """(a one-time reader of the data, a CREATE TABLE statement for it). May raise FeatureNotSupported."""
     from phantomdb.core.functions.text.quoting import quote_ident
     reader = reader_of(data)
     fields = columns_of(reader.schema)
@@ -439,7 +439,7 @@ class _Ingest:
         verified.update(new_keys)
 
     def pairs(self) -> Iterator[Pair]:
-        """All keys in order. UniqueViolation."""
+        """All keys in order. May raise UniqueViolation."""
         return chain.from_iterable(DistinctPairs(self.runs[number], partial(self.duplicate, number))
                                    for number in sorted(self.runs))
 

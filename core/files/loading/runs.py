@@ -37,7 +37,7 @@ class SortedRuns:
         self.spill()
 
     def spill(self) -> None:
-        """Writes a run if memory is full. DiskFull, StorageError."""
+        """Writes a run if memory is full. May raise DiskFull or StorageError."""
         if self.pairs.size <= self._limit_bytes:
             return
         try:

@@ -85,7 +85,7 @@ class Column(NamedTuple):
 
 
 def tables_of(path: str) -> list[str]:
-    """Parents come before the tables that refer to them, as far as there is such an order. BadFileFormat."""
+    """Parents come before the tables that refer to them, as far as there is such an order. May raise BadFileFormat."""
     names = [name for name, in rows_of(path, "SELECT name FROM sqlite_master WHERE type = 'table' "
                                        "AND name NOT LIKE 'sqlite!_%' ESCAPE '!' ORDER BY rowid")]
     if sqlite3.sqlite_version_info >= (3, 37):               # earlier ones do not tell the inner tables of an index

@@ -39,7 +39,7 @@ class Path(NamedTuple):
 
 @lru_cache(maxsize=500)
 def parse(text: str) -> Path:
-    """SyntaxFailure, StatementTooComplex."""
+    """Raises SyntaxFailure if the text is no path, and StatementTooComplex if it is nested too deeply."""
     if len(text) > MAX_LENGTH:
         raise StatementTooComplex(f"a path may have at most {MAX_LENGTH} characters")
     return _Parser(text).path()

@@ -69,6 +69,6 @@ class RowChecks:
         return None
 
     def require(self, parameters: Row, run: RunQuery | None, command: str, is_new: bool, row: Row) -> None:
-        """With its first two arguments bound, this is what the row writer calls. InsufficientPrivilege."""
+        """With its first two arguments bound, this is what the row writer calls. May raise InsufficientPrivilege."""
         if (message := self.failed(parameters, run, command, is_new, row)) is not None:
             raise InsufficientPrivilege(message, table=self._table)

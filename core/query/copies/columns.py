@@ -100,7 +100,7 @@ def row_bytes(keys: Iterable[ColumnKey], figures: TableFigures, stored_bytes: fl
 
 
 class ColumnReader:
-    """Rows as Arrow batches with the identity and these columns. Unfit."""
+    """Rows as Arrow batches with the identity and these columns. May raise Unfit."""
 
     def __init__(self, layout: TableLayout, columns: Columns, secret: bytes) -> None:
         from phantomdb.core.query.vector.table_reading import arrow_column

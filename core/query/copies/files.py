@@ -108,7 +108,7 @@ class CopyFolder:
             return None
 
     def describe(self, description: Description) -> None:
-        """Call it when the file is on disk. OSError, DatabaseClosed."""
+        """Call it when the file is on disk. May raise OSError or DatabaseClosed."""
         *fields, _ = description
         columns = tuple((tuple(key), tuple(column)) for key, column in description.columns.items())
         data = codec.encode((self._origin(), *fields, columns))
@@ -119,7 +119,7 @@ class CopyFolder:
             os.replace(f"{path}.new", path)
 
     def withdraw(self, name: str) -> None:
-        """Removes the description for good, before its file changes. OSError."""
+        """Removes the description for good, before its file changes. May raise OSError."""
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self._about(name))
             self._store.file_system.sync_dir(self.path)

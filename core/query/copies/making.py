@@ -111,7 +111,7 @@ class Places:
             copy.size for copy in others if copy.path is not None and copy.folder is None)
 
     def choose(self, name: str, size: float) -> tuple[str | None, files.CopyFolder | None]:
-        """(path, folder) for ColumnCopy. NoRoom, OSError."""
+        """(path, folder) for ColumnCopy. May raise NoRoom or OSError."""
         if size <= min(SMALL_BYTES, self._memory_left):
             return None, None
         size *= COMPRESSED_SHARE

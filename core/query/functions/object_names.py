@@ -55,7 +55,7 @@ def _find_function(text: str) -> int | None:
 
 
 def function_oid(text: str) -> int:
-    """UndefinedFunction, AmbiguousFunction."""
+    """Raises UndefinedFunction if the text names none, and AmbiguousFunction if it names several."""
     if (number := _find_function(text)) is not None:
         return number
     if _functions(text):

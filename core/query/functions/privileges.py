@@ -40,7 +40,7 @@ def _role_name(number: int) -> str:
 
 
 def _rights(user: int | str | None) -> Rights:
-    """UndefinedObject."""
+    """Raises UndefinedObject if there is no such role."""
     catalog = lookup.catalog()
     name = _role_name(user) if isinstance(user, int) else user
     if name is None or (name == context.current().user and name not in role_oids(catalog)):
@@ -51,7 +51,8 @@ def _rights(user: int | str | None) -> Rights:
 
 
 def _asked(rights: Rights, text: str, known: Any) -> list[str]:
-    """The privileges in the text that the role can have: only the admin has an option. InvalidParameterValue."""
+    """The privileges in the text that the role can have: only the admin has an option. May raise
+    InvalidParameterValue."""
     found = []
     for written in map(str.strip, text.split(",")):
         name = " ".join(written.lower().split())

@@ -22,7 +22,8 @@ MOST_ROWS = 1 << 62
 
 
 def analyze(session: Session, table: int) -> TableStatistics:
-    """Computes and saves the statistics of a table, in the session's transaction or one of its own. UndefinedTable."""
+    """Computes and saves the statistics of a table, in the session's transaction or one of its own. May raise
+    UndefinedTable."""
     if session.in_transaction:
         return session.run(lambda rows: _saved(session, rows, table))
     session.begin("snapshot")                                # lets others write to the table meanwhile

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 def scan(preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression],
          present: Callable[[plan.Scan, Sequence[plan.Expression]], PhysicalNode]) -> PhysicalNode:
-    """`present` plans the same scan without a moment. NotForRows."""
+    """`present` plans the same scan without a moment. May raise NotForRows."""
     table, moment, engine = preparer.catalog.get(node.table), node.as_of, preparer.engine
     assert moment is not None
     if not preparer.may_give_up or not isinstance(table, Table) or not _has_columns(table, node) or (

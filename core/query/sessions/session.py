@@ -144,7 +144,7 @@ class Session(SessionState):
         return None if self.all_rows is None else self.guard(self.all_rows)
 
     def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
-        """The statement as it runs for the session's role; None: as it is. InsufficientPrivilege."""
+        """The statement as it runs for the session's role; None: as it is. May raise InsufficientPrivilege."""
         prepared: Any = self.executor.prepared
         guarded: Guarded[S] | None = None if self.role is Role.ADMIN else prepared.guarded(statement, catalog)
         return guarded
@@ -157,7 +157,7 @@ class Session(SessionState):
     def changes(self, tables: Iterable[int | str] | None = None, since: int | None = None,
                 timeout_s: float | None = None, *, has_definitions: bool = False) -> ChangeStream:
         """Database.changes() with the rows and columns that the session's role may read. Tables are given by name or
-        id. InsufficientPrivilege."""
+        id. May raise InsufficientPrivilege."""
         ids = None if tables is None else [table if isinstance(table, int) else self.engine.table_ids([table])[0]
                                            for table in tables]
         if self.role is Role.ADMIN:
@@ -206,7 +206,8 @@ class Session(SessionState):
         self.is_read_only = read_only
 
     def set_isolation(self, isolation: Isolation) -> None:
-        """Sets the level of the open transaction, which must not have read or written yet. InvalidTransactionState."""
+        """Sets the level of the open transaction, which must not have read or written yet. May raise
+        InvalidTransactionState."""
         transaction, _ = self._require()
         if transaction.isolation == isolation:
             return
@@ -224,7 +225,7 @@ class Session(SessionState):
         self._owns_transaction = False
 
     def check_deferred(self) -> None:
-        """Checks deferred constraints before a joined transaction commits. IntegrityViolation."""
+        """Checks deferred constraints before a joined transaction commits. May raise IntegrityViolation."""
         self.backend.require_alive()
         if self.all_rows is not None:
             self._check_deferred(self.all_rows)
@@ -428,7 +429,7 @@ class Session(SessionState):
                 self.cancellation.check()
 
     def _check_deferred(self, rows: RowTransaction) -> None:
-        """IntegrityViolation."""
+        """Raises IntegrityViolation if a deferred constraint does not hold."""
         if not self._temporary.are_used and rows.skips_last_statement():
             return
         if rows.transaction.settles:

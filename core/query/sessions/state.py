@@ -36,7 +36,7 @@ class Commits(Protocol):
     """Commit hooks for a server, which stores its answer to a call in that call's transaction."""
 
     def begin(self) -> None:
-        """Called when a transaction begins; commits one that was deferred. RetryableConflict."""
+        """Called when a transaction begins; commits one that was deferred. May raise RetryableConflict."""
 
     def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
         """Called before a commit. True: the commit is deferred, and the caller continues as if it were done. `is_all`:

@@ -70,7 +70,7 @@ class Calls:
 
     @contextmanager
     def one(self) -> Iterator[None]:
-        """ForkedProcess."""
+        """Counts one call. Raises ForkedProcess in a child of the process that owns DuckDB."""
         if self.is_forked:
             raise ForkedProcess
         call = object()

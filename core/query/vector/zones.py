@@ -39,7 +39,7 @@ def _change(name: str, zone: tzinfo) -> _Change:
 
 
 def run(name: str, zone_names: pa.ChunkedArray, moments: pa.ChunkedArray) -> pa.Array:
-    """One of the functions. InvalidParameterValue: no such zone. DatetimeOutOfRange."""
+    """One of the functions. InvalidParameterValue: no such zone. May raise DatetimeOutOfRange."""
     import numpy as np
     import pyarrow as pa
     import pyarrow.compute as pc

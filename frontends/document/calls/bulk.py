@@ -64,7 +64,7 @@ def run(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool
 
 def _run(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
          ) -> dict[str, Any]:
-    """Runs the operations in one transaction. LimitExceeded."""
+    """Runs the operations in one transaction. May raise LimitExceeded."""
     is_alone = runner.session(session).rows is None
 
     def work(documents: Documents) -> dict[str, Any]:

@@ -94,7 +94,7 @@ def _condition(table: DocumentTable, tree: Tree, text: str) -> StoredExpression:
 
 
 def existing(table: DocumentTable, document: Mapping[str, Any]) -> str | None:
-    """The name of an existing index that equals `document`. IndexKeySpecsConflict, IndexOptionsConflict."""
+    """The name of an existing index that equals `document`. May raise IndexKeySpecsConflict or IndexOptionsConflict."""
     keys = list(document["key"].items())
     if keys == [(FLEXIBLE_KEY, 1)]:
         return ID_INDEX

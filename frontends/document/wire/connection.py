@@ -200,7 +200,8 @@ class DocumentConnection:
     # ---------------------------------------------------------------- login
 
     def _authenticate(self, request: Request, command: Command) -> Document:
-        """Logs in with the mechanism PLAIN, where the password is a key of the server. AuthenticationFailed."""
+        """Logs in with the mechanism PLAIN, where the password is a key of the server. May raise
+        AuthenticationFailed."""
         if command.take("mechanism") != "PLAIN":
             raise AuthenticationFailed("use authMechanism=PLAIN with a key as password")
         key = bytes(command.take("payload", b"")).rpartition(b"\0")[2].decode()

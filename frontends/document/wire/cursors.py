@@ -116,7 +116,7 @@ class Cursors:
 
     def more(self, number: int, user: str, count: int | None, max_time_ms: int | None,
              running: Cancellation | None = None) -> dict[str, Any]:
-        """The next batch of a cursor, for the command that `running` ends. CursorNotFound."""
+        """The next batch of a cursor, for the command that `running` ends. May raise CursorNotFound."""
         cursor = self._cursors.get(number)
         if cursor is None or cursor.user != user:
             raise CursorNotFound(f"cursor id {number} not found")

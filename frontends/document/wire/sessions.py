@@ -67,7 +67,7 @@ class ClientSession:
             self._mutex.release()
 
     def _advance(self, node: Node, context: Context, number: int) -> bool:
-        """Makes `number` the newest, and returns whether it is committed. TransactionTooOld."""
+        """Makes `number` the newest, and returns whether it is committed. May raise TransactionTooOld."""
         if number == self._number and self.transaction is not None:
             return False
         committed = node.newest_receipt(context.session, self.name)      # another leader may have written it
@@ -103,7 +103,7 @@ class ClientSession:
         self.transaction, self._uncount = context, uncount
 
     def require(self, node: Node, context: Context, number: int) -> Context:
-        """The open transaction of this number. NoSuchTransaction, TransactionCommitted."""
+        """The open transaction of this number. May raise NoSuchTransaction or TransactionCommitted."""
         if self._advance(node, context, number):
             raise TransactionCommitted(f"Transaction with {{ txnNumber: {number} }} has been committed.")
         if self.transaction is None:

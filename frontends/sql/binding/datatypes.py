@@ -152,7 +152,7 @@ def variable_type(type_name: Node, names: Names) -> tuple[Type, int | None]:
 
 
 def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
-    """table.column%TYPE, and its domain. UndefinedTable, UndefinedColumn."""
+    """table.column%TYPE, and its domain. May raise UndefinedTable or UndefinedColumn."""
     *table, name = path
     row = names.composite(table) if table else None
     if row is None:

@@ -73,7 +73,7 @@ class Names:
         return relation
 
     def relation(self, name: str, schema: str = "", position: int | None = None) -> Table | View:
-        """UndefinedTable, WrongObjectType."""
+        """Raises UndefinedTable if there is none, and WrongObjectType if the name is of another kind of object."""
         relation = self.find(name, schema, position)
         if relation is None:
             shown = f"{schema}.{name}" if schema else name
@@ -83,7 +83,7 @@ class Names:
         return relation
 
     def table(self, name: str, schema: str = "", position: int | None = None) -> Table:
-        """UndefinedTable, WrongObjectType."""
+        """Raises UndefinedTable if there is none, and WrongObjectType if it is no table."""
         relation = self.relation(name, schema, position)
         if not isinstance(relation, Table):
             raise WrongObjectType(f'"{name}" is not a table', position=position, table=name)
@@ -94,7 +94,7 @@ class Names:
         return len(path) < 2 or self.catalog.schema(self.database.id, ".".join(path[:-1])) is not None
 
     def enumeration(self, path: list[str], position: int | None = None) -> Enumeration | None:
-        """The type that `path` names: name, or schema.name. UndefinedSchema."""
+        """The type that `path` names: name, or schema.name. May raise UndefinedSchema."""
         enumeration = self.catalog.find_enumeration(self.path(".".join(path[:-1]), position), path[-1])
         if enumeration is not None:
             self.used.add(enumeration.id)

@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
 def catalogs(session: Session, statement: Statement, types: Sequence[Type], values: Sequence[Any]
              ) -> dict[int, Catalog]:
-    """The catalogs by the locations of AS OF. `types` and `values`: of the statement's parameters. SnapshotTooOld."""
+    """The catalogs by the locations of AS OF. `types` and `values`: of the statement's parameters. May raise
+    SnapshotTooOld."""
     from phantomdb.plugin.rows import past_timestamp
     now = utc_now() if session.all_rows is None else session.all_rows.now
     queries = QueryBinder(Builder(types), Names(session.catalog, session.name, session.search_path), statement.as_of)

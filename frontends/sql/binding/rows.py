@@ -157,7 +157,7 @@ class RowBinder:
                                        [self.builder.settle(value).type for value in values]), values)
 
     def as_type(self, row: plan.Expression, type_: Type, position: int | None) -> plan.Expression:
-        """ROW(a, b)::type. CannotCoerce."""
+        """ROW(a, b)::type. May raise CannotCoerce."""
         assert type_.composite is not None
         fields, types = self.builder.parts(row).fields, type_.composite.types
         if len(fields) != len(types):

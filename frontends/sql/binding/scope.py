@@ -187,14 +187,14 @@ class Variables(ABC):
 
     @abstractmethod
     def numbered(self, number: int) -> plan.Expression:
-        """$1, by the number that the parser has given it. UndefinedParameter."""
+        """$1, by the number that the parser has given it. May raise UndefinedParameter."""
 
     def values(self) -> Sequence[object]:
         """The values of the parameters that stand for variables in the plan."""
         return ()
 
     def resolve(self, scope: Scope, names: Sequence[str]) -> plan.Expression | None:
-        """The variable that a name means; None: it is left to the scope. AmbiguousColumn."""
+        """The variable that a name means; None: it is left to the scope. May raise AmbiguousColumn."""
         bind = self.find(names)
         if bind is None or self.conflict == "variable" or not scope.has(names):
             return bind and bind()

@@ -20,7 +20,8 @@ _OLD = "before "                         # prefix of the columns of the previous
 
 
 def with_search_columns(item: Node) -> Node:
-    """A CommonTableExpr without the clauses, whose query computes their columns. SyntaxFailure, FeatureNotSupported."""
+    """A CommonTableExpr without the clauses, whose query computes their columns. May raise SyntaxFailure or
+    FeatureNotSupported."""
     body = item["ctequery"]["SelectStmt"]
     names = _column_names(item, body["larg"])
     first, following, ends = dict[str, str](), dict[str, str](), ""

@@ -390,7 +390,7 @@ def _set_expiry(catalog: Catalog, table: int, name: str, ttl_s: float | None) ->
 
 
 def find_index(work: Work, name: QualifiedName, if_exists: bool) -> Table | None:
-    """The table of an index. UndefinedObject, UndefinedSchema."""
+    """The table of an index. May raise UndefinedObject or UndefinedSchema."""
     if if_exists and name.schema and work.names.catalog.schema(work.names.database.id, name.schema) is None:
         work.notice(f'schema "{name.schema}" does not exist, skipping')
         return None

@@ -92,7 +92,7 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
 
 
 def own_constraints(node: Node) -> list[Node]:
-    """The constraints of a ColumnDef as those of the table. SyntaxFailure."""
+    """The constraints of a ColumnDef as those of the table. May raise SyntaxFailure."""
     names = [{"String": {"sval": node["colname"]}}]
     constraints: list[Node] = []
     timed: Node = {}                                         # the constraint that a following DEFERRABLE applies to

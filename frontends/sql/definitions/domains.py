@@ -111,7 +111,7 @@ def drop_domains(work: Work, paths: list[list[str]], if_exists: bool, cascade: b
 
 
 def find_domain(work: Work, path: list[str]) -> Domain:
-    """UndefinedObject, UndefinedSchema."""
+    """Raises UndefinedSchema or UndefinedObject if the path names none."""
     domain = work.names.domain(path)
     if domain is None:
         raise UndefinedObject(f'type "{".".join(path)}" does not exist')

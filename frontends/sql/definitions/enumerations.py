@@ -72,7 +72,7 @@ def drop_types(work: Work, paths: list[list[str]], if_exists: bool, cascade: boo
 
 
 def find_type(work: Work, path: list[str]) -> Enumeration:
-    """UndefinedObject, UndefinedSchema."""
+    """Raises UndefinedSchema or UndefinedObject if the path names none."""
     enumeration = work.names.enumeration(path)
     if enumeration is None:
         if find_composite(work, path) is not None:

@@ -92,14 +92,14 @@ def generated(queries: BaseQueryBinder, written: Written, type_: Type, name: str
 
 
 def condition(queries: BaseQueryBinder, written: Written, columns: Columns, clause: Clause) -> StoredExpression:
-    """CHECK (...), or WHERE of an index. FeatureNotSupported, InvalidDefinition, DatatypeMismatch."""
+    """CHECK (...), or WHERE of an index. May raise FeatureNotSupported, InvalidDefinition or DatatypeMismatch."""
     word = "CHECK" if clause is CHECK else "WHEN" if clause is WHEN else "WHERE"
     bound = queries.builder.condition(_bound(queries, written, columns, clause), word, written.position)
     return _stored(queries, bound, written, clause)
 
 
 def indexed(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
-    """An expression of an index. FeatureNotSupported, InvalidDefinition."""
+    """An expression of an index. May raise FeatureNotSupported or InvalidDefinition."""
     bound = queries.builder.settle(_bound(queries, written, columns, INDEX))
     return _stored(queries, bound, written, INDEX)
 

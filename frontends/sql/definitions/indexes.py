@@ -157,7 +157,7 @@ def _bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_firs
 
 
 def _field(table: Table, path: list[str], position: int | None) -> tuple[int, tuple[str, ...]]:
-    """(id of a column, path of the field in it). UndefinedColumn, WrongObjectType."""
+    """(id of a column, path of the field in it). May raise UndefinedColumn or WrongObjectType."""
     column = table.column(path[0])
     if column is None and table.is_flexible:
         column, path = table.column(FLEXIBLE_FIELDS), [FLEXIBLE_FIELDS, *path]

@@ -91,7 +91,7 @@ class QualifiedName(Struct, frozen=True):
 
 
 def column_of(table: Table, name: str, position: int | None = None) -> Column:
-    """UndefinedColumn."""
+    """Raises UndefinedColumn if there is none."""
     column = table.column(name)
     if column is None:
         raise UndefinedColumn(f'column "{name}" of relation "{table.name}" does not exist', position=position,

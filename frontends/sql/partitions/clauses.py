@@ -23,7 +23,7 @@ def partitioned(work: Work, node: Node, change: Change) -> Change:
 
 
 def bind_partitioning(work: Work, table: Table, node: Node) -> Partitioning:
-    """PartitionSpec. UndefinedColumn, InvalidObjectDefinition."""
+    """PartitionSpec. May raise UndefinedColumn or InvalidObjectDefinition."""
     key = []
     for place, item in enumerate(node["partParams"]):
         part = item["PartitionElem"]

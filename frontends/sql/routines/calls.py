@@ -38,7 +38,7 @@ def bind_rows(binder: BaseExpressionBinder, call: Node, alias: str) -> tuple[pla
 
 
 def bind_procedure(binder: BaseExpressionBinder, call: Node) -> tuple[Invocation, plan.Query]:
-    """The procedure of CALL, and the query for its arguments. UndefinedFunction, WrongObjectType."""
+    """The procedure of CALL, and the query for its arguments. May raise UndefinedFunction or WrongObjectType."""
     invocation, position = invocation_of(binder.within(c.CALL), call), call.get("location")
     if invocation is None:
         raise UndefinedFunction(f"procedure {'.'.join(names_of(call['funcname']))} does not exist", position=position)

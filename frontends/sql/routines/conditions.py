@@ -77,7 +77,7 @@ _NOT_OTHERS = ("57014", "P0004")         # query_canceled and assert_failure mus
 
 
 def sqlstate_of(condition: str) -> str:
-    """The code of a name, or the code itself. UndefinedObject."""
+    """The code of a name, or the code itself. May raise UndefinedObject."""
     if len(condition) == 5 and condition.isascii() and condition.isalnum() and condition == condition.upper():
         return condition
     if condition not in _SQLSTATES:

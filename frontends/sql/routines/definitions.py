@@ -202,7 +202,7 @@ def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence
 
 
 def _require_same_use(old: Function, new: Function, catalog: Catalog) -> None:
-    """Calls that are stored must still fit. WrongObjectType, InvalidFunctionDefinition."""
+    """Calls that are stored must still fit. May raise WrongObjectType or InvalidFunctionDefinition."""
     if old.is_procedure is not new.is_procedure:
         raise WrongObjectType(f'cannot change routine kind: "{new.name}" is a '
                               f"{'procedure' if old.is_procedure else 'function'}")

@@ -124,7 +124,8 @@ class Plan:
 
 
 class EmbeddedStatement:
-    """A statement of a body. `most_rows`: those of a query that are wanted. SyntaxFailure, FeatureNotSupported."""
+    """A statement of a body. `most_rows`: those of a query that are wanted. May raise SyntaxFailure or
+    FeatureNotSupported."""
 
     def __init__(self, text: str, namespace: Namespace, most_rows: int | None = None) -> None:
         self.statement, self.namespace, self._most_rows = Statement(text), namespace, most_rows
@@ -239,7 +240,7 @@ class EmbeddedExpression(EmbeddedStatement):
         self.is_null = "isnull" in only.get("A_Const", ())                   # nor does NULL
 
     def value(self, frame: Frame) -> tuple[Any, Type]:
-        """(its value as a variable holds it, its type). CardinalityViolation."""
+        """(its value as a variable holds it, its type). May raise CardinalityViolation."""
         if (slot := self.slot) is not None:
             return frame.values[slot], frame.types[slot] or TEXT
         if self.is_null:
@@ -349,7 +350,7 @@ class EmbeddedCall(EmbeddedStatement):
 
 
 def embedded(text: str, namespace: Namespace, most_rows: int | None = None) -> EmbeddedStatement:
-    """A statement of any kind. SyntaxFailure, FeatureNotSupported."""
+    """A statement of any kind. May raise SyntaxFailure or FeatureNotSupported."""
     kind = EmbeddedCall if Statement(text).word == "CALL" else EmbeddedStatement
     return kind(text, namespace, most_rows)
 

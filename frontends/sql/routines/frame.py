@@ -129,7 +129,7 @@ class Frame:
         return type_ is None or type_.composite is not None
 
     def field(self, variable: Variable, name: str) -> tuple[Composite, int]:
-        """(the type of a row, the position of a field). NotInThatState, UndefinedColumn."""
+        """(the type of a row, the position of a field). May raise NotInThatState or UndefinedColumn."""
         type_ = self.types[variable.slot]
         if type_ is None:
             raise NotInThatState(f'record "{variable.name}" is not assigned yet')
@@ -179,7 +179,7 @@ class Frame:
             self.assign(target, held_value(values[position], source) if position < len(types) else None, source)
 
     def require_domain(self, value: Any, number: int | None) -> None:
-        """NotNullViolation, CheckViolation."""
+        """Raises NotNullViolation or CheckViolation if the domain does not allow the value."""
         domain = None if number is None else self.rows.catalog.get(number)
         if not isinstance(domain, Domain):
             return

@@ -41,7 +41,7 @@ class _Candidate(NamedTuple):
 
 
 def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
-    """All functions of that name, in the order of the schemas that are searched. UndefinedSchema."""
+    """All functions of that name, in the order of the schemas that are searched. May raise UndefinedSchema."""
     *schema, name = path
     if schema in (["pg_catalog"], ["information_schema"]):
         return []

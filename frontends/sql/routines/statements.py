@@ -91,7 +91,7 @@ class Compiler:
         self.types: list[Callable[[Names], Declared]] = []
 
     def statements(self, nodes: Sequence[Node], names: Namespace) -> Run:
-        """SyntaxFailure, FeatureNotSupported, DatatypeMismatch."""
+        """Compiles them. Raises SyntaxFailure, FeatureNotSupported or DatatypeMismatch for one that cannot run."""
         steps: list[Run] = []
         for kind, node in map(part, nodes):
             word = kind.removeprefix("PLpgSQL_stmt_")
@@ -509,7 +509,8 @@ def _as_result(value: Any, source: Type, result: Type) -> Any:
 
 def _into(frame: Frame, targets: Sequence[Target], result: Result, row: Type, *, is_strict: bool, is_single: bool
           ) -> None:
-    """Assigns the first row, or NULLs. `is_single`: there may be no second one. NoDataFound, TooManyRows."""
+    """Assigns the first row, or NULLs. `is_single`: there may be no second one. May raise NoDataFound or
+    TooManyRows."""
     if not result.has_rows:
         raise SyntaxFailure("INTO used with a command that cannot return data")
     rows = result.fetchmany(2)

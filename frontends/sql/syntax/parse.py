@@ -212,7 +212,7 @@ class Statement(Struct, dict=True):
 
     @property
     def as_of(self) -> dict[int, Node]:
-        """The moments of AS OF SYSTEM TIME, by the locations of the tables' names. SyntaxFailure."""
+        """The moments of AS OF SYSTEM TIME, by the locations of the tables' names. May raise SyntaxFailure."""
         return self._moments if self._parsed.as_of else {}
 
     @cached_property

@@ -65,7 +65,7 @@ client_files: ContextVar[Callable[[str, bool], IO[bytes] | None] | None] = Conte
 
 
 def paths_of(text: str) -> list[tuple[str, bool]]:
-    """(path, whether it is read) of each COPY of the text that names one. SyntaxFailure."""
+    """(path, whether it is read) of each COPY of the text that names one. May raise SyntaxFailure."""
     nodes = [part(statement.node)[1] for statement in split(text) if statement.word == "COPY"]
     return [(node["filename"], "is_from" in node) for node in nodes
             if not node.get("filename", MARK).startswith(MARK) and "is_program" not in node]

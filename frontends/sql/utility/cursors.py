@@ -65,7 +65,7 @@ class Cursor:
         return self._is_lasting
 
     def move(self, direction: str, how_many: int) -> range:
-        """Moves as FETCH does, and returns the numbers of the rows that FETCH gives. CursorNotScrollable."""
+        """Moves as FETCH does, and returns the numbers of the rows that FETCH gives. May raise CursorNotScrollable."""
         at, behind = self._at, self.count + 1
         if direction == "FETCH_BACKWARD":
             direction, how_many = "FETCH_FORWARD", -how_many
@@ -143,7 +143,7 @@ def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) ->
 
 
 def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> tuple[Statement, Parameters]:
-    """UPDATE or DELETE ... WHERE CURRENT OF, by the key of the row. UndefinedCursor, InvalidCursorState."""
+    """UPDATE or DELETE ... WHERE CURRENT OF, by the key of the row. May raise UndefinedCursor or InvalidCursorState."""
     kind, body = part(statement.node)
     name, table = body["whereClause"]["CurrentOfExpr"]["cursor_name"], body["relation"]["relname"]
     cursor = _find(sql, name)

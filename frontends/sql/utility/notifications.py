@@ -7,7 +7,8 @@ from phantomdb.plugin.sessions import Result, listen, notify, unlisten
 
 
 def run(sql: BaseSqlSession, statement: Statement) -> Result:
-    """InvalidParameterValue, InsufficientPrivilege, FeatureNotSupported."""
+    """Raises InvalidParameterValue for a bad channel or payload, InsufficientPrivilege if the role may not, and
+    FeatureNotSupported if the session cannot listen."""
     session, (kind, node) = sql.session, part(statement.node)
     channel = node.get("conditionname")
     if kind == "NotifyStmt":

@@ -240,7 +240,7 @@ class ExpressionPrinter(Struct):
         return lists
 
     def require_exact(self, *parts: Expression) -> None:
-        """Checks numerics that DuckDB converts to a common type. NumericTooWide."""
+        """Checks numerics that DuckDB converts to a common type. May raise NumericTooWide."""
         constants, others = [], []
         for part in parts:
             while isinstance(part, Column) and part.id in self.definitions:

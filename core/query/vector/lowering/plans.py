@@ -522,7 +522,8 @@ def has_documents(columns: Sequence[Column]) -> bool:
 
 
 def _counted(rows: Iterable[Any]) -> Iterator[Any]:
-    """The same rows, limited in number because they are kept in memory. StatementTimeout, ProgramLimitExceeded."""
+    """The same rows, limited in number because they are kept in memory. May raise StatementTimeout or
+    ProgramLimitExceeded."""
     check = context.current().check
     for number, row in enumerate(rows):
         if number % CHECKED_ROWS == 0:
