@@ -1,13 +1,17 @@
-"""Makes the sample of a spread cluster: three nodes' folders, with a transaction that is decided and not finished.
+"""Makes the samples of a spread cluster, three nodes' folders each. The first has a transaction that is decided and not
+finished. In the second, group 0 has been split, and group 8 has given up its upper half, which has no replica yet.
 
     python -m tests.samples.make_spread nodes && tar cJf spread-nodes.tar.xz nodes
+    python -m tests.samples.make_spread nodes --split && tar cJf split-nodes.tar.xz nodes
 """
 import sys
 from pathlib import Path
 
 from phantomdb.cluster import identity
+from phantomdb.cluster.groups.splits import Splits
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.spread.participant import Participant
+from tests.cluster.groups.test_splits import begin_split, split
 from tests.support.cluster.servers import eventually
 from tests.support.cluster.spread_nodes import Cluster
 
@@ -25,8 +29,15 @@ with cluster.connect() as db:
     eventually(cluster.is_whole)
     for replica in cluster.replicas(8):
         replica.store.flush()
-    Participant.finish = refuse
+    if "--split" in sys.argv:
+        split(cluster, 0, 4)
+    else:
+        Participant.finish = refuse
     db.sql("UPDATE account SET money = money + CASE WHEN id <= 20 THEN 1 ELSE -1 END")
+if "--split" in sys.argv:
+    Splits.must_wait = lambda _self, group, _number: bool(group.split_at)
+    begin_split(cluster, 8)
+    eventually(lambda: all(12 in cluster.groups(node).refresh().by_number for node in cluster.nodes))
 cluster.close()
 for folder in map(str, cluster.folder.iterdir()):            # whoever opens the sample must not call these ports
     own = identity.read(folder)

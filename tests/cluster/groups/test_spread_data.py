@@ -186,11 +186,13 @@ def test_one_survivor_of_three_has_all_rows(three: Cluster) -> None:
     assert eventually(three.totals) == TOTALS
 
 
-def test_the_stored_sample_of_a_spread_cluster_goes_on(tmp_path: Path) -> None:
-    with tarfile.open(TESTS / "samples" / "spread-nodes.tar.xz") as archive:
+@pytest.mark.parametrize(("name", "groups"), [("spread", [0, 8, 16, 24]), ("split", [0, 4, 8, 12, 16, 24])])
+def test_the_stored_sample_of_a_spread_cluster_goes_on(tmp_path: Path, name: str, groups: list[int]) -> None:
+    with tarfile.open(TESTS / "samples" / f"{name}-nodes.tar.xz") as archive:
         archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
     with closing(Cluster(tmp_path / "nodes")) as stored:
         eventually(stored.begin(3).is_whole)
+        assert [group["group"] for group in status(stored.any)["spread"]["groups"]] == groups
         with stored.connect() as db:
             assert db.sql("SELECT money, count(*) FROM account GROUP BY 1 ORDER BY 1").fetchall() == [
                 (99, 20), (101, 20)]
