@@ -148,20 +148,42 @@ def test_it_waits_for_its_tick_where_reads_are_not_validated(client: Client) -> 
     assert not client.early
 
 
-def test_a_batch_shares_its_rounds_and_may_outgrow_a_room(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    def led(node: Nearby) -> list[int]:
-        leaderships = list(node.home.member.transactions.agent.leaderships.by_group.values())
-        return [leadership.group for leadership in leaderships if leadership.group != ROOT and leadership.ready.is_done]
+def group_leader(cluster: Cluster) -> tuple[Nearby, int]:
+    """A node, and a group that it leads."""
+    return eventually(lambda: next((
+        (node, leadership.group) for node in cluster.nodes.values()
+        for leadership in list(node.home.member.transactions.agent.leaderships.by_group.values())
+        if leadership.group != ROOT and leadership.ready.is_done), None))
 
-    node = eventually(lambda: next(filter(led, cluster.nodes.values()), None))
-    transactions, engine, group = node.home.member.transactions, node.home.database.store.engine, led(node)[0]
+
+def test_it_does_not_outlive_the_leader_of_the_root_under_which_it_ran(cluster: Cluster) -> None:
+    """The locks that it has respected were that leader's."""
+    node, group = group_leader(cluster)
+    member, engine = node.home.member, node.home.database.store.engine
+    commits = LocalCommits(member.transactions.agent, member.transactions.submit)
+    outcomes, key = SimpleQueue[PhantomError | None](), b"late" + bytes((group,))
+    member.transactions.catch_up()
+    core = TransactionCore(engine, True, 0, 1 << 20)
+    TransactionKeySpace(core, SPREAD_PREFIX).put(key, b"")
+    assert commits.add(engine.routing.small_commit(core), outcomes.put, True)
+    term = member.node.raft.term
+    eventually(lambda: ask(nodes_at(node.address), "transfer", None))
+    eventually(lambda: member.node.raft.term > term and status(node)["leader"])
+    commits.hand_over()
+    assert isinstance(outcomes.get(timeout=120), RetryableConflict | NotLeader)
+    assert KeySpace(engine, SPREAD_PREFIX).get(key) is None
+
+
+def test_a_batch_shares_its_rounds_and_may_outgrow_a_room(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    node, group = group_leader(cluster)
+    transactions, engine = node.home.member.transactions, node.home.database.store.engine
     commits, outcomes = LocalCommits(transactions.agent, transactions.submit), SimpleQueue[PhantomError | None]()
     rounds: list[int] = []
     committed = Leadership.committed
     monkeypatch.setattr(Leadership, "committed", lambda leadership, index: (
         rounds.append(leadership.group), committed(leadership, index))[1])
     keys = [b"batch%d" % number + bytes((group,)) for number in range(700)]
-    transactions.catch_up()
+    node.home.member.require()
     for key in keys:
         core = TransactionCore(engine, True, 0, 1 << 20)
         TransactionKeySpace(core, SPREAD_PREFIX).put(key, b"")
