@@ -46,6 +46,7 @@ class ReplicaReport(Struct, frozen=True, array_like=True):
     copying: tuple[Number, Number] | None = None             # bytes of a checkpoint: those that have arrived, and all
     split: tuple[Number, Annotated[int, Meta(ge=1, lt=TREES)]] | None = None     # the last: its entry, the trees kept
     is_split_held_up: bool = False   # only from the leader: transactions have long kept it from splitting
+    is_hand_over_held_up: bool = False                       # or from letting another node lead
 
 
 class Report(Struct, frozen=True, array_like=True):

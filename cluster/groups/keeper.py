@@ -19,7 +19,7 @@ from phantomdb.cluster.groups.folders import Folders, Made
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
 from phantomdb.cluster.groups.reports import KNOWN_S, Reports
 from phantomdb.cluster.groups.resting import Resting
-from phantomdb.cluster.groups.splits import Splits
+from phantomdb.cluster.groups.splits import HELD_UP_S, Splits
 from phantomdb.cluster.groups.stores import GroupStores, bytes_of
 from phantomdb.cluster.groups.view import Led, View
 from phantomdb.cluster.leader import ChangeRefused
@@ -31,7 +31,9 @@ from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import NotLeader, PhantomError
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.raft import Raft
     from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
+    from phantomdb.cluster.transactions.draining import Leave
     from phantomdb.core.storage.store import LocalStore
 
 BUSY_S = 0.2                             # between turns while something is under way
@@ -58,7 +60,9 @@ class Groups:
         self._stored: bytes | None = None
         self._mutex = threading.Lock()                       # guards changes of these two
         self._announced = 0                                  # the newest version of the map that any node has named
-        self._stays_until: dict[int, float] = {}             # by group
+        self._stays_until: dict[int, float] = {}             # by group, as the next
+        self._leaving_since: dict[int, float] = {}
+        self.leave: Callable[[int, Leave], object] = lambda *_: None         # see Draining.leave()
         self._missing: dict[int, Made] = {}                  # replicas that the map names, and whose folders are gone
         self._bytes: dict[int, int] = {}
         self._problem = ""                                   # of the last turn
@@ -170,6 +174,31 @@ class Groups:
             self._root_changed_at = time.monotonic()
         self._is_due.set()
 
+    def _take_step(self, group: Group, raft: Raft, now: float) -> bool:
+        """Return whether the step ends this node's term. Such a one waits for open transactions."""
+        change = steering.next_members(group, raft)
+        loses_vote = change is not None and raft.replica not in change[0]
+        if change and not loses_vote:
+            raft.change(*change, now)
+        may_leave = self.map.phase == "founding" or now > self._stays_until.get(group.number, 0)
+        if is_leaving := loses_vote or (may_leave and steering.successor(group, raft) != 0):
+            self.leave(group.number, partial(self._end_term, group.number))
+        return is_leaving
+
+    def _end_term(self, number: int, raft: Raft, now: float) -> bool:
+        """By the map of this moment. Return whether it has begun."""
+        group = self.map.by_number[number]
+        self._leaving_since.pop(number, None)
+        change = steering.next_members(group, raft)
+        if change and raft.replica not in change[0]:
+            raft.change(*change, now)
+        elif successor := steering.successor(group, raft):
+            raft.transfer(successor, now)
+            self._stays_until[number] = now + 4 * STAY_S     # commits wait during each attempt
+        else:
+            return False
+        return True
+
     def _let_root_be_quiet(self) -> None:
         """The first call after a pause then waits for a round trip, as most calls to spread tables do anyway."""
         self.node.raft.settings = replace(self.node.raft.settings, quiet_s=QUIET_S)
@@ -194,7 +223,8 @@ class Groups:
             differs=replica.group in self.undecided,
             members=raft.term_index.members_at(raft.committed) if replica.is_leading else None,
             current=steering.current(raft), copying=replica.copying.progress,
-            split=self.splits.reported(replica.group), is_split_held_up=self.splits.is_held_up(replica.group))
+            split=self.splits.reported(replica.group), is_split_held_up=self.splits.is_held_up(replica.group),
+            is_hand_over_held_up=now > self._leaving_since.get(replica.group, inf) + HELD_UP_S)
 
     # ---- the thread ------------------------------------------------------------------------------
 
@@ -291,13 +321,14 @@ class Groups:
 
     def _steer(self, group: Group) -> None:
         replica = self.replica(group.number)
-        if replica is None or not replica.is_leading:
-            return
-        if not steering.is_settled(group, replica.raft.members):
-            replica.call(partial(steering.change_members, group))
-        may_leave = self.map.phase == "founding" or time.monotonic() > self._stays_until.get(group.number, 0)
-        if group.leader != self.node.number and may_leave and replica.call(partial(steering.hand_over, group)):
-            self._stays_until[group.number] = time.monotonic() + 4 * STAY_S  # commits wait during each attempt
+        is_leaving = False
+        if replica is not None and replica.is_leading and (
+                group.leader != self.node.number or not steering.is_settled(group, replica.raft.members)):
+            is_leaving = replica.call(partial(self._take_step, group))
+        if is_leaving:
+            self._leaving_since.setdefault(group.number, time.monotonic())
+        else:
+            self._leaving_since.pop(group.number, None)
 
     def _look_after_stores(self) -> None:
         stores = {group: replica.store for group, replica in self.node.replicas.items()}

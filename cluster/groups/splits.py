@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.cluster.node import Node
     from phantomdb.cluster.replica import LocalReplica
 
-HELD_UP_S = 2.0                          # after which `status` says why a split waits
+HELD_UP_S = 2.0                          # after which `status` says why a split or a leader waits
 
 
 class Splits:

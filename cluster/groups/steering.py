@@ -1,8 +1,8 @@
-"""How a group's leader brings its members and its leadership to what the map says, one step at a time.
+"""How a group's leader finds the next step from its members and its leadership to what the map says.
 
     a new replica joins as a learner --> it has caught up --> the voters change jointly --> the old ones are gone
 
-The functions run in the node's loop: see LocalReplica.call(). They raise ChangeRefused, and are called again later.
+The functions run in the node's loop: see LocalReplica.call().
 """
 from __future__ import annotations
 
@@ -37,15 +37,17 @@ def _has_caught_up(raft: Raft, replica: int) -> bool:
     return (raft.term_index.newest.last - raft.leading.peers[replica].match) >> LOGICAL_BITS <= LAG_MS_MAX
 
 
-def change_members(group: Group, raft: Raft, now: float) -> None:
+def next_members(group: Group, raft: Raft) -> tuple[tuple[int, ...], tuple[int, ...]] | None:
+    """The voters and learners of the change that is due, if there is one."""
     members = raft.members
     if members.outgoing or group.serial < serial_of(members.newest_id):      # this node's map is an old one
-        return
+        return None
     learners = tuple(sorted({*group.replicas} - {*members.voters}))
     if learners != tuple(sorted(members.learners)):
-        raft.change(members.voters, learners, now)
-    elif not is_settled(group, members) and all(_has_caught_up(raft, replica) for replica in learners):
-        raft.change(tuple(sorted(group.replicas)), (), now)
+        return members.voters, learners
+    if not is_settled(group, members) and all(_has_caught_up(raft, replica) for replica in learners):
+        return tuple(sorted(group.replicas)), ()
+    return None
 
 
 def campaign_first(raft: Raft, _now: float) -> None:
@@ -54,10 +56,7 @@ def campaign_first(raft: Raft, _now: float) -> None:
         raft.campaign("it is to lead the new group")
 
 
-def hand_over(group: Group, raft: Raft, now: float) -> bool:
-    """To the node that should lead, if that can take over at once. Return whether it has begun."""
-    for replica in raft.members.voters:
-        if node_of(replica) == group.leader and _has_caught_up(raft, replica):
-            raft.transfer(replica, now)
-            return True
-    return False
+def successor(group: Group, raft: Raft) -> int:
+    """The replica on the node that should lead, if it is another and can take over at once; else 0."""
+    return next((replica for replica in raft.members.voters
+                 if node_of(replica) == group.leader and _has_caught_up(raft, replica)), 0)

@@ -5,6 +5,7 @@ from itertools import count
 
 from phantomdb.cluster.transactions.clock import Clock
 from phantomdb.cluster.transactions.coordinator import Coordinator
+from phantomdb.cluster.transactions.draining import Draining
 from phantomdb.cluster.transactions.horizon import Horizons
 from phantomdb.cluster.transactions.host import Host
 from phantomdb.cluster.transactions.leaders import Leaders
@@ -36,7 +37,8 @@ class Agent:
         self.recovery = Recovery(tasks, requests, leaders, serving)
         self.horizons = Horizons(host, tasks, requests, leaders, leaderships, ticks)
         self.sweeping = Sweeping(host, tasks, leaders, serving, self.horizons)
-        self.splitting = Splitting(host, tasks, leaderships, serving)
+        self.draining = Draining(host, tasks, leaderships)
+        self.splitting = Splitting(leaderships, serving, self.draining)
         self.watching = Watching(host, tasks, requests, leaders, leaderships, ticks)
 
     def tick(self, there: set[int]) -> None:

@@ -92,6 +92,7 @@ class Transactions:
         node.log.before_leading = self.agent.clock.before_leading
         node.attach(self)
         groups.splits.take_step = self._take_split_step
+        groups.leave = lambda group, begin: self.submit(self.agent.draining.leave(group, begin))
 
     def close(self) -> None:
         self._is_closed = True

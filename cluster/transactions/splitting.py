@@ -1,33 +1,28 @@
 """What a group's leader does for a split: two entries of its log (core/storage/spread/splits.py).
 
-    split       when nothing is prepared or claimed, the group gives up the upper half of its trees
+    split       when nothing is prepared or claimed (draining.py), the group gives up the upper half of its trees
     hand over   when the new group has its majority, the replicas may drop them
-
-A busy group is never without claims by itself, so newcomers wait for a moment. That is tried only once all who held
-something at the last look have ended: a transaction that stays open delays the split, and nobody else.
 """
 from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 
-from phantomdb.cluster.transactions.host import Host
+from phantomdb.cluster.transactions.draining import Draining
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
 from phantomdb.cluster.transactions.serving import Serving
-from phantomdb.cluster.transactions.tasks import Tasks, Work
+from phantomdb.cluster.transactions.tasks import Work
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.spread.participant import Participant
-
-DRAIN_S = 0.5                        # how long newcomers wait at most
-LOOK_S = 0.1
 
 
 class Splitting:
     """The calls do nothing where they are not due, so they may come from an old map, and again and again. They return
     whether they have committed an entry."""
 
-    def __init__(self, host: Host, tasks: Tasks, leaderships: Leaderships, serving: Serving) -> None:
-        self._host, self._tasks, self._leaderships, self._serving = host, tasks, leaderships, serving
+    def __init__(self, leaderships: Leaderships, serving: Serving, draining: Draining) -> None:
+        self._leaderships, self._serving, self._draining = leaderships, serving, draining
         self._busy: set[Leadership] = set()
 
     async def split(self, group: int, trees: int) -> bool:
@@ -58,21 +53,8 @@ class Splitting:
 
     async def _split(self, leadership: Leadership) -> int:
         participant = leadership.ready.value
-        while True:
-            before = _held(participant)
-            while before := before & _held(participant):
-                await self._tasks.sleep(LOOK_S)
-                leadership.require()
-            participant.is_draining, deadline = True, self._host.now() + DRAIN_S
-            try:
-                while _held(participant) and (left_s := deadline - self._host.now()) > 0:
-                    await self._tasks.within(left_s, leadership.change())
-                    leadership.require()
-                if not _held(participant):
-                    return await self._serving.attempt(leadership, participant.split)
-            finally:
-                participant.is_draining = False
-                leadership.note_change()
+        return await self._draining.run(leadership, partial(_held, participant),
+                                        partial(self._serving.attempt, leadership, participant.split))
 
 
 def _held(participant: Participant) -> set[bytes | int]:

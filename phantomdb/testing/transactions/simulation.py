@@ -15,6 +15,7 @@ from contextlib import closing, contextmanager, suppress
 from typing import NamedTuple
 
 from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible, Settings
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.messages import Moved
@@ -163,7 +164,7 @@ class _Faults(ProcessFaults[SimulatedNode]):
     group: Cluster
 
     def __init__(self, cluster: Cluster) -> None:
-        super().__init__(cluster, [self.compact, self.transfer, self.transfer, self.set_clock])
+        super().__init__(cluster, [self.compact, self.transfer, self.hand_over, self.set_clock])
 
     def compact(self) -> None:
         node = self._some_machine()
@@ -178,6 +179,16 @@ class _Faults(ProcessFaults[SimulatedNode]):
         if node := self.group.leader_of(group):
             with suppress(ChangeRefused):
                 node.replicas[group].raft.transfer(self.world.random.choice(node.nodes(group)), node.now())
+
+    def hand_over(self) -> None:
+        """As the balancer does it."""
+        def begin(raft: Raft, now: float) -> bool:
+            raft.transfer(0, now)
+            return True
+
+        group = self.world.random.choice([group for group in self.group.places if group != ROOT])
+        if node := self.group.leader_of(group):
+            node.agent.tasks.start(node.agent.draining.leave(group, begin)).then(report)
 
     def set_clock(self) -> None:
         self._some_machine().clock_error_s = self.world.random.choice([-100, -0.3, 0, 0.3, 100])

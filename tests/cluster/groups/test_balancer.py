@@ -114,15 +114,13 @@ class World:
                                   if self.silent_s.get(node_of(replica)) == 0 and self.random.random() < 0.5}
         sound = self.sound(number)
 
-        def change(voters: tuple[int, ...], learners: tuple[int, ...], _now: float) -> None:
-            if not any(map(before.is_gone, voters + learners)):
-                self.members[number] = Members(voters, learners, (), max(before.newest_id, *voters, *learners))
-
         peers = {replica: SimpleNamespace(streaming=replica in sound, is_lost=False, match=1) for replica in before.all}
         raft: Any = SimpleNamespace(
-            members=before, replica=min(sound.intersection(before.voters)), change=change,
+            members=before, replica=min(sound.intersection(before.voters)),
             leading=SimpleNamespace(peers=peers, first=1), term_index=SimpleNamespace(newest=SimpleNamespace(last=1)))
-        steering.change_members(group, raft, 0)
+        voters, learners = steering.next_members(group, raft) or (before.voters, before.learners)
+        if not any(map(before.is_gone, voters + learners)):
+            self.members[number] = Members(voters, learners, (), max(before.newest_id, *voters, *learners))
         after = self.members[number]
         self.has_data[number].intersection_update(after.all)
         assert len(sound.intersection(after.voters)) >= len(sound.intersection(before.voters)), "a copy was taken"

@@ -8,9 +8,9 @@ from unittest import mock
 
 import pytest
 
+from phantomdb.cluster.transactions.draining import DRAIN_S
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.serving import Serving
-from phantomdb.cluster.transactions.splitting import DRAIN_S
 from phantomdb.core.storage.spread.participant import Participant
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions.history import Key

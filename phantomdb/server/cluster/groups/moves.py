@@ -90,8 +90,10 @@ def seen(groups: Groups, known: GroupMap) -> Balance:
     steps = len(moves) + len(splits) + handing_over + sum(1 for _ in balancer.steps_ahead(known, view))
     waits = [*_waits(known, view, moves), *(f"node {node} cannot hold a group: {report.problem}"
                                             for node, report in groups.reports.recent().items() if report.problem),
-             *(f"the split of group {group} waits for open transactions that have written or locked its rows"
-               for group, report in groups.reports.of_leaders().items() if report.is_split_held_up)]
+             *(f"the {'split' if report.is_split_held_up else 'change of leader'} of group {group} waits for open "
+               "transactions that have written or locked its rows"
+               for group, report in groups.reports.of_leaders().items()
+               if report.is_split_held_up or report.is_hand_over_held_up)]
     return Balance(known.is_paused, known.replace_after_s, [*known.draining], moves, splits, steps, waits,
                    not steps and (known.is_paused or balancer.is_calm(known, view)))
 

@@ -1,0 +1,79 @@
+"""A moment at which no transaction holds anything in a group: for a split, or a planned change of its leader.
+
+A busy group has no such moment by itself, so newcomers wait briefly. That is tried only once all who held something at
+the last look have ended: a transaction that stays open delays the step, and nobody else. A node tries it in one group
+at a time, or two transactions could each hold one group and wait for the other.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Set
+from contextlib import suppress
+from functools import partial
+from math import inf
+from typing import TypeVar
+
+from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.log import LogFull
+from phantomdb.cluster.raft import Raft
+from phantomdb.cluster.transactions.host import Host
+from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
+from phantomdb.cluster.transactions.tasks import Tasks, Work
+from phantomdb.core.errors import PhantomError
+
+T = TypeVar("T")
+Leave = Callable[[Raft, float], bool]                        # begins to end the term; False: that is no longer due
+DRAIN_S = 0.5                        # how long newcomers wait at most for the others, and then for the next leader
+LOOK_S = 0.1
+PATIENCE_S = 30.0                    # after which a leader leaves anyway: an idle client must not stop a node's drain
+
+
+class Draining:
+    def __init__(self, host: Host, tasks: Tasks, leaderships: Leaderships) -> None:
+        self._host, self._tasks, self._leaderships = host, tasks, leaderships
+        self._is_waiting = False                             # in some group, for the last who hold something there
+        self._leaving: set[Leadership] = set()
+
+    async def run(self, leadership: Leadership, held: Callable[[], Set[object]], step: Callable[[], Work[T]],
+                  deadline: float = inf) -> T:
+        """Take the step when nothing is `held`, or else at the deadline. Newcomers wait until it has ended. Raises
+        Elsewhere."""
+        participant, now = leadership.ready.value, self._host.now
+        while True:
+            before = held()
+            while ((before := before & held()) or self._is_waiting) and now() < deadline:
+                await self._tasks.sleep(LOOK_S)
+                leadership.require()
+            participant.is_draining = self._is_waiting = True
+            try:
+                await self._briefly_while(leadership, held)
+                self._is_waiting = False
+                leadership.require()
+                if not held() or now() >= deadline:
+                    return await step()
+            finally:
+                participant.is_draining = False
+                leadership.note_change()
+
+    async def _briefly_while(self, leadership: Leadership, condition: Callable[[], object]) -> None:
+        until = self._host.now() + DRAIN_S
+        while condition() and not leadership.is_over and (left_s := until - self._host.now()) > 0:
+            await self._tasks.within(left_s, leadership.change())
+
+    async def leave(self, group: int, begin: Leave) -> None:
+        """Stop leading when that fails no transaction: claims at "read committed" are in the leader's memory alone. The
+        call does nothing if this node does not lead, or is leaving already."""
+        with suppress(PhantomError, ChangeRefused, LogFull):
+            leadership = self._leaderships.of(group, is_upkeep=True)
+            participant = await leadership.participant()
+            if leadership not in self._leaving:
+                self._leaving.add(leadership)
+                try:
+                    await self.run(leadership, lambda: {*participant.holders()},
+                                   partial(self._end_term, leadership, begin), self._host.now() + PATIENCE_S)
+                finally:
+                    self._leaving.discard(leadership)
+
+    async def _end_term(self, leadership: Leadership, begin: Leave) -> None:
+        leadership.replica.is_due = True
+        if begin(leadership.replica.raft, self._host.now()):
+            await self._briefly_while(leadership, lambda: True)

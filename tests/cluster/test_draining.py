@@ -1,0 +1,65 @@
+"""A planned change of a group's leader meets transactions at "read committed", one scripted case each (scenes.py)."""
+from __future__ import annotations
+
+from functools import partial
+
+from scenes import A1, A2, B1, A, B, Script, script
+
+from phantomdb.cluster.raft import Raft
+from phantomdb.cluster.transactions.draining import DRAIN_S, PATIENCE_S
+from phantomdb.cluster.transactions.tasks import Future
+
+
+def leave(scene: Script, group: int) -> None:
+    """Node 3 is to lead."""
+    def begin(raft: Raft, now: float) -> bool:
+        raft.transfer(3, now)
+        return True
+
+    node = scene.leader_of(group)
+    node.agent.tasks.start(node.agent.draining.leave(group, begin))
+
+
+def has_left(scene: Script, group: int) -> bool:
+    return scene.leader_of(group) is scene.machines[3]
+
+
+def test_it_waits_for_claims_and_lets_others_pass_meanwhile() -> None:
+    with script() as scene:
+        record, go_on = scene.paused([A1], [A1], isolation="read committed")
+        leave(scene, A)
+        scene.wait(3)
+        other = scene.start_change([A2], [A2], isolation="read committed")
+        assert scene.end_of(other) == "committed" and other.ended - other.began < DRAIN_S / 2
+        go_on()
+        assert scene.end_of(record) == "committed"
+        scene.until(lambda: has_left(scene, A), 2)
+
+
+def test_it_does_not_wait_for_ever() -> None:
+    with script() as scene:
+        record, go_on = scene.paused([A1], [A1], isolation="read committed")
+        leave(scene, A)
+        scene.until(lambda: has_left(scene, A), PATIENCE_S + 2)
+        go_on()
+        assert scene.end_of(record) == "aborted"
+
+
+def test_transactions_that_overlap_all_commit_and_let_it_go() -> None:
+    with script() as scene:
+        scene.lead(B, 2)
+        open_ones = [scene.paused([A1], [A1], isolation="read committed")]
+        leave(scene, A)
+        leave(scene, B)
+        for turn in range(30):
+            pause: Future[None] = Future()
+            keys = [[A2, B1], [A1]][turn % 2]
+            record = scene.start_change([], keys, isolation="read committed", pause=pause)
+            scene.wait(0.05)
+            earlier, go_on = open_ones.pop()
+            go_on()
+            assert scene.end_of(earlier) == "committed"
+            open_ones.append((record, partial(pause.set, None)))
+        assert has_left(scene, A) and has_left(scene, B)
+        open_ones[0][1]()
+        assert scene.end_of(record) == "committed"
