@@ -151,7 +151,7 @@ def _nodes(count: int) -> str:
 def _answers(node: dict[str, Any]) -> str:
     if node["is_alive"]:
         return "yes"
-    return "?" if node["silent_s"] is None else f"not for {node['silent_s']:g} s"
+    return "no" if node["silent_s"] is None else f"not for {node['silent_s']:g} s"
 
 
 def _behind(node: dict[str, Any]) -> str:

@@ -3,8 +3,8 @@
     SIGTERM, or a failure --> requests end --> database closes --> "end" in the log --> leave_if_told()
        '------- shutdown_timeout_s and GRACE_S later: the process ends all the same
 
-The exit status is 0 only if a signal asked for the end and nothing has failed. A forced exit loses nothing: every
-acknowledged commit is in the database's log.
+The exit status is 0 only if a signal or `cluster remove` asked for the end, and nothing has failed. A forced exit
+loses nothing: every acknowledged commit is in the database's log.
 """
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ from types import FrameType
 import uvicorn
 
 from phantomdb.core.errors import PhantomError
+from phantomdb.server.cluster.served import RemovedWhileRunning
 
 GRACE_S = 5.0                            # for the database to close after the last request
 STDERR = 2
@@ -38,6 +39,7 @@ class Ending:
         self._begun = threading.Lock()                       # taken by whoever starts the timer
         self._signal: int | None = None                      # the first of each counts
         self._failure: BaseException | None = None
+        self._removal: RemovedWhileRunning | None = None
         self.is_serving = False                              # before that, an error is for whoever starts the server
 
     @property
@@ -50,7 +52,11 @@ class Ending:
         self._begin()
 
     def fail(self, error: BaseException) -> None:
-        self._failure = self._failure or error
+        if isinstance(error, RemovedWhileRunning):
+            _told.set()
+            self._removal = error
+        else:
+            self._failure = self._failure or error
         self._begin()
 
     def _begin(self) -> None:
@@ -67,8 +73,11 @@ class Ending:
         if not faulthandler.is_enabled():
             faulthandler.enable(STDERR, all_threads=False)   # SIGSEGV and its like get a last word, too
         try:
-            yield
-            if self._signal is None and self._failure is None:
+            try:
+                yield
+            except RemovedWhileRunning as removal:
+                self.fail(removal)
+            if self._signal is None and self._failure is None and self._removal is None:
                 raise PhantomError("the server has stopped without a signal or an error, which is a bug")
         except BaseException as error:
             cause = error.__cause__ if isinstance(error.__cause__, SystemExit) else error
@@ -106,7 +115,7 @@ class Ending:
         """Whatever the level of the log. The message of an unexpected error may quote data, so it is left out."""
         failure, trace = self._failure, None
         if failure is None:
-            reason = signal.Signals(self._signal or signal.SIGTERM).name
+            reason = str(self._removal) if self._removal else signal.Signals(self._signal or signal.SIGTERM).name
         elif isinstance(failure, PhantomError | OSError):
             reason = str(failure) or type(failure).__name__
         else:

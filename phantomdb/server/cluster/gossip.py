@@ -19,6 +19,7 @@ from phantomdb.protocol.questions import ask_once, nodes_at
 from phantomdb.server.cluster import outdated
 from phantomdb.server.cluster.condition import Conditions
 from phantomdb.server.cluster.condition import packed as packed_condition
+from phantomdb.server.cluster.served import RemovedWhileRunning
 from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
 
 if TYPE_CHECKING:
@@ -45,6 +46,7 @@ class Gossip:
         self._running: dict[str, threading.Thread] = {}      # by address
         self._refusing: set[str] = set()                     # addresses that have refused the password
         self._turn, self._next_s = 0, 0.0
+        self._was_member = False                             # for another node, since this process began
 
     def close(self) -> None:
         """Exchanges that still wait have no effect any more."""
@@ -95,7 +97,7 @@ class Gossip:
             self._hear(*self.ask(address, "places", *self._own()))
         except NodeRemoved as error:
             if not self._is_closed:
-                self._served.fail(error)
+                self._served.fail(RemovedWhileRunning() if self._was_member else error)
         except Unauthorized:
             if address not in self._refusing:
                 self._refusing.add(address)
@@ -122,6 +124,7 @@ class Gossip:
     def _hear(self, replica: int, locations: bytes, data: bytes) -> None:
         if self._is_closed:
             return
+        self._was_member = True
         self.learn(locations)
         condition, members = self.conditions.learn(replica, data), self._node.raft.members
         # Nothing is committed without the only voter, so it has every commit unless its folder went back.

@@ -222,9 +222,7 @@ class Member:
 
     def down(self) -> list[str | None]:
         """The addresses of the nodes that do not answer this one."""
-        there = self.transactions.agent.requests.there
-        return [node.address for node in self.seen().nodes if not node.is_alive and (
-            self.leads or node.node not in there)]
+        return [node.address for node in self.seen().nodes if not node.is_alive]
 
     @property
     def expects_leader(self) -> bool:
@@ -575,7 +573,7 @@ class Member:
     def seen(self) -> status.Status:
         """This node's view of the cluster."""
         seen = self.node.call(partial(status.seen, self.identity, self.comparison.problems(),
-                                      self.comparison.compared_at))
+                                      self.comparison.compared_at, self.transactions.agent.requests))
         seen.spread = groups_status.seen(self.groups)
         return seen
 

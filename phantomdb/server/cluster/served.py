@@ -17,9 +17,14 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError
+from phantomdb.protocol.errors import NodeRemoved
 
 if TYPE_CHECKING:
     from phantomdb.core.options import Options
+
+
+class RemovedWhileRunning(NodeRemoved):
+    """It ends the server as a failure does, but an administrator has asked for that."""
 
 
 @contextmanager

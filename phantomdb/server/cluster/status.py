@@ -1,4 +1,4 @@
-"""The cluster as one node sees it. A follower knows little about the others."""
+"""The cluster as one node sees it. Of the others, a follower knows only whether they are connected."""
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -12,15 +12,17 @@ from phantomdb.server.cluster.membership import lag_ms
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity
     from phantomdb.cluster.raft import Raft
+    from phantomdb.cluster.transactions.requests import Requests
 
 Problem = Literal["catching_up", "went_back", "differs", "disagrees"]
 
 
 class Node(msgspec.Struct):
-    """`silent_s`: time since its last answer. `lag_s`: how much older its newest commit is than the leader's. `format`:
-    the newest format that it reads. `problem`: catching_up, it takes no new commits yet; went_back, it has lost commits
-    and gets them again; differs, its data is not the majority's and is being replaced; disagrees, nodes have different
-    data and none has a majority. `compared_s`: time since all its data was last found equal to the others'."""
+    """`silent_s`: time since its last answer; null: not known. `lag_s`: how much older its newest commit is than the
+    leader's. `format`: the newest format that it reads. `problem`: catching_up, it takes no new commits yet; went_back,
+    it has lost commits and gets them again; differs, its data is not the majority's and is being replaced; disagrees,
+    nodes have different data and none has a majority. `compared_s`: time since all its data was last found equal to the
+    others'."""
 
     node: int
     address: str | None
@@ -48,11 +50,11 @@ class Status(msgspec.Struct):
     spread: Spread | None = None
 
 
-def seen(identity: Identity, problems: Mapping[int, Problem], compared_at: Mapping[int, float], raft: Raft, now: float
-         ) -> Status:
+def seen(identity: Identity, problems: Mapping[int, Problem], compared_at: Mapping[int, float], requests: Requests,
+         raft: Raft, now: float) -> Status:
     """For Node.call(). `problems`: those that consensus does not know of."""
     members, leading = raft.members, raft.leading
-    nodes = [_node(replica, identity, raft, now) for replica in members.all]
+    nodes = [_node(replica, identity, requests, raft, now) for replica in members.all]
     for node in nodes:
         node.problem = problems.get(node.node, node.problem)
         node.compared_s = round(now - compared_at[node.node], 1) if leading and node.node in compared_at else None
@@ -62,12 +64,14 @@ def seen(identity: Identity, problems: Mapping[int, Problem], compared_at: Mappi
     return Status(identity.cluster[:8], raft.term, raft.leader or None, survives, members.format, nodes)
 
 
-def _node(replica: int, identity: Identity, raft: Raft, now: float) -> Node:
+def _node(replica: int, identity: Identity, requests: Requests, raft: Raft, now: float) -> Node:
     location, leading = identity.locations.get(replica), raft.leading
     node = Node(replica, None, None, None, "voter" if replica in raft.members.voting else "learner", False, None, None)
     if location is not None:
         node.address, node.http, node.format = location.client, location.http, location.format
         node.zone = location.zone or None
+    if replica not in requests.there and replica in requests.lost_at:
+        node.silent_s = round(now - requests.lost_at[replica], 1)
     if replica == raft.replica:
         node.is_alive, node.silent_s = True, 0.0
         node.problem = "went_back" if raft.is_recovering else None
@@ -81,4 +85,6 @@ def _node(replica: int, identity: Identity, raft: Raft, now: float) -> Node:
         node.lag_s = lag_ms(raft, peer.match) / 1000 if peer.match else None
         if node.is_alive:
             node.problem = "went_back" if peer.is_recovering else None if peer.streaming else "catching_up"
+    else:
+        node.is_alive = replica in requests.there
     return node

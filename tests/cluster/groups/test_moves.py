@@ -2,23 +2,26 @@
 from __future__ import annotations
 
 import os
+import re
 from collections import Counter
 from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 from typer.testing import CliRunner
 
 from phantomdb.cli.app import app
 from phantomdb.cli.cluster import _stopped_without
 from phantomdb.cluster import checkpoints
 from phantomdb.cluster.identity import Identity, Location, packed
+from phantomdb.cluster.members import node_of
 from phantomdb.cluster.replica import LocalReplica
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import eventually, status
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.spread_nodes import ACCOUNTS, Cluster
 
 
 def command(cluster: Cluster, name: str, *words: object) -> str:
@@ -57,9 +60,50 @@ def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluste
     three.stop(1)
     eventually(lambda: not balance(three)["draining"])
     eventually(three.is_whole)
-    assert "should have 3 replicas, and the cluster is down to 2 nodes" in command(three, "remove", 4)
+    for node in (2, 3, 4):                                   # one of them leads the root
+        with pytest.raises(InvalidArgument, match=r"no place to go|would have no majority"):
+            order(three, "remove", node)
     three.stop(4)
+    eventually(lambda: "not for" in command(three, "status"))
+    eventually(lambda: status(three.any)["spread"]["survives"] == 0)
+    assert "should have 3 replicas, and the cluster is down to 2 nodes" in command(three, "remove", 4)
     eventually(lambda: "Some groups have fewer than 3 replicas" in command(three, "balance"))
+
+
+@pytest.mark.parametrize("loses_replica", [False, True])
+def test_a_leader_that_has_to_leave_waits_for_read_committed(three: Cluster, monkeypatch: pytest.MonkeyPatch,
+                                                             loses_replica: bool) -> None:
+    monkeypatch.setattr("phantomdb.cluster.transactions.draining.PATIENCE_S", 3600.0)
+    three.spread_accounts()
+    order(three, "balance", True, None)
+    eventually(three.leaders_are_as_mapped)
+    group = three.groups(1).map.by_number[8]
+    target = 4 if loses_replica else group.leader % 3 + 1
+    replicas = tuple(2_000_004 if loses_replica and node_of(replica) == group.leader else replica
+                     for replica in group.replicas)
+    if loses_replica:
+        three.start(4)
+    with three.connect() as db, db.transaction(isolation="read committed") as holding:
+        holding.sql("UPDATE account SET note = 'held'")
+        three.change_map(lambda known: known.with_group(replace(
+            group, leader=target, replicas=replicas, leaving=tuple({*group.replicas} - {*replicas}),
+            serial=group.serial + loses_replica)))
+        eventually(lambda: "Held up: the change of leader of group 8 waits for open" in command(three, "status"))
+    eventually(lambda: three.groups(1).leader(8) == target)
+    with three.connect() as db:
+        assert db.sql("SELECT count(*) FROM account WHERE note = 'held'").fetchone() == (ACCOUNTS,)
+
+
+def test_status_says_who_answers_after_the_leader_is_lost_and_without_one(three: Cluster) -> None:
+    def answers() -> list[str]:
+        return re.findall(r"(?m)^[123] +\S+ +\w+ +(yes|not for|no|\?)", command(three, "status"))
+
+    leader = three.nodes[1].home.member.node
+    leader.hand_over = lambda _timeout_s: False              # so the next leader never hears from it
+    three.stop(1)
+    eventually(lambda: status(three.any)["leader"] in (2, 3) and answers() == ["not for", "yes", "yes"])
+    three.stop(2)
+    eventually(lambda: not status(three.any)["leader"] and answers() == ["not for", "not for", "yes"])
 
 
 def test_status_names_a_zone_whose_loss_stops_something() -> None:

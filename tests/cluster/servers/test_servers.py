@@ -1,6 +1,7 @@
 """Three servers that agree, and programs that notice nothing of it."""
 from __future__ import annotations
 
+import json
 import os
 import threading
 import time
@@ -95,7 +96,7 @@ def test_clients_go_on_when_the_leader_is_killed(servers: list[Server]) -> None:
     assert others == [first, first]
 
 
-def test_nodes_come_and_go(tmp_path: Path) -> None:
+def test_nodes_come_and_go(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     started = [Server(tmp_path / "1")]
     first = started[0]
 
@@ -129,7 +130,13 @@ def test_nodes_come_and_go(tmp_path: Path) -> None:
             assert cluster("transfer", first.url, "1") == "node 1 leads\n"
             assert db.sql("SELECT * FROM item").fetchall() == [(1, "a")], "not what it knew when it led before"
             cluster("remove", first.url, "2")
-            assert started[1].process.wait(120) == 1, "it ends by itself"
+            assert started[1].process.wait(120) == 0, "it ends by itself, and is not to be restarted"
+            started[1].kill()
+            started[1].start()
+            assert started[1].process.wait(120) == 1
+            ends = [event for line in capfd.readouterr().err.splitlines()
+                    if line.startswith("{") and (event := json.loads(line))["event"] == "end"]
+            assert [(end["status"], "was removed" in end["reason"]) for end in ends] == [(0, True), (1, True)]
             assert [node["node"] for node in status(first)["nodes"]] == [1, 3]
         with pytest.raises(NodeFolder):
             phantomdb.open(tmp_path / "2")

@@ -98,7 +98,8 @@ def _group(group: Group, leader: ReplicaReport | None, reports: dict[tuple[int, 
 def require_dispensable(groups: Groups, node: int) -> None:
     """Raises InvalidArgument if a group could not replace its replica on this node, once the node is removed."""
     leaders, alive = groups.reports.of_leaders(), {*groups.reports.recent()} - {node}
-    for group in groups.refresh().groups:
+    known, members = groups.refresh(), groups.node.raft.members.all
+    for group in known.groups:
         leader = leaders.get(group.number)
         if node in group.nodes and not (leader and leader.members and leader.members.has_majority(
                 {replica for replica in leader.current if node_of(replica) in alive})):
@@ -107,3 +108,7 @@ def require_dispensable(groups: Groups, node: int) -> None:
                 f"without it group {group.number} of the spread tables would have no majority (its other nodes: "
                 f"{others}). Start those that are down, let another node join, or wait until the group has its copies; "
                 "if its majority is lost for good, see phantomdb cluster recover")
+    is_running = node == groups.node.number or node in groups.node.there
+    if known.groups and is_running and node in members and len(members) <= known.copies:
+        raise InvalidArgument(f"its groups have no place to go: {known.copies} replicas take as many nodes, and "
+                              f"{len(members) - 1} would be left. Let another node join first")

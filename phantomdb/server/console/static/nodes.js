@@ -11,7 +11,7 @@ export const nodes = () => request("GET", "/cluster")
 
 const behind = node => node.lag_s === null ? "?" : `${+node.lag_s} s`
 const answers = node => node.is_alive ? "yes"
-    : node.silent_s === null ? "not yet" : `not for ${Math.round(node.silent_s)} s`
+    : node.silent_s === null ? "no" : `not for ${Math.round(node.silent_s)} s`
 
 const PROBLEMS = {
     catching_up: "catching up", went_back: "went back; catching up", differs: "differs; being rebuilt",
