@@ -3,28 +3,14 @@
 Each engine and run is a fresh process with a fresh folder, runs are interleaved, and a cell is their median. A workload
 stops after --budget seconds. find_scan, count and group_by count the documents that they scan.
 """
-import argparse
-import gc
 import json
 import os
 import random
-import shutil
-import subprocess
-import sys
-import tempfile
 import time
 
-from harness import busy_seconds, compare, disk_bytes, in_slices, own_seconds, reset_peak_rss, status_kb
+from harness import disk_bytes, in_slices, main, options, register
 
-ENGINES = {}
 CITIES = [f"city{i:02}" for i in range(50)]
-
-
-def register(name):
-    def wrap(cls):
-        ENGINES[name] = cls
-        return cls
-    return wrap
 
 
 class DocEngine:
@@ -170,8 +156,8 @@ def make_doc(i, r):
             "address": {"street": f"{i % 1000} Long Street", "zip": f"{i % 99999:05}"}}
 
 
-def measure_all(e, path, args, out):
-    n, budget, results = args.docs, args.budget, out["results"]
+def documents(p):
+    e, n, budget = p.engine, p.n(p.args.docs), p.args.budget
     r = random.Random(9).random
     docs = [make_doc(i, r) for i in range(n)]
     wanted = sum(1 for d in docs if d["age"] >= 90 and d["score"] < 0.5)
@@ -179,11 +165,8 @@ def measure_all(e, path, args, out):
     batches = [docs[i:i + 1000] for i in range(0, n, 1000)]
     ids = [int(r() * n) for _ in range(n // 5)]
     emails = [f"user{int(r() * n)}@example.com" for _ in range(n // 5)]
-    gc.collect()
-    gc.freeze()
-    reset_peak_rss()
-    base = status_kb("VmRSS")[0]
-    e.open(path)
+    p.start()
+    e.open(p.path)
 
     def measure(name, items, call, per=1, limit=budget):
         def body(part):
@@ -193,7 +176,7 @@ def measure_all(e, path, args, out):
         call(items[0])
         first = time.perf_counter() - t         # slow: look at the clock after every call
         done, seconds = in_slices(items[1:], body, limit, len(items) if first > 0.002 else 100)
-        results[name] = (done + 1) * per / (seconds + first)
+        p.record(name, (done + 1) * per, seconds + first)
 
     measure("insert_many", batches, e.insert_many, 1000, limit=240)     # all must be in
     measure("insert_one", extra, e.insert_one)
@@ -203,7 +186,7 @@ def measure_all(e, path, args, out):
         if e.create_index:
             t = time.perf_counter()
             e.create_index()
-            out["info"]["create_index_s"] = time.perf_counter() - t
+            p.info["create_index_s"] = time.perf_counter() - t
         assert len(e.find_indexed(emails[0])) == 1
         measure("find_indexed" if e.indexed else "find_by_field_no_index", emails,
                 e.find_indexed)
@@ -223,49 +206,14 @@ def measure_all(e, path, args, out):
         measure("update_inc", ids, e.update_inc)
     some = random.Random(3).sample(range(n), n // 10)
     measure("delete_one", some, e.delete_one)
-    out["info"]["peak_rss_mb"] = (status_kb("VmHWM")[0] - base) / 1024
+    p.stop()
     e.close()
-    out["info"]["disk_bytes_per_doc"] = disk_bytes(path) / total if os.path.exists(path) else 0
+    p.info["disk_bytes_per_doc"] = disk_bytes(p.path) / total
 
 
-def child(args):
-    e = ENGINES[args.engines]()
-    out = {"results": {}, "info": {}}
-    t, busy, own = time.perf_counter(), busy_seconds(), own_seconds()
-    measure_all(e, args.path, args, out)
-    out["foreign"] = ((busy_seconds() - busy) - (own_seconds() - own)) / (time.perf_counter() - t)
-    out["version"] = e.version()
-    print(json.dumps(out), flush=True)
-
-
-def run_one(args, engine):
-    where = tempfile.mkdtemp(prefix="docpeers-")
-    cmd = [sys.executable, os.path.abspath(__file__), "--child", "--engines", engine, "--path",
-           os.path.join(where, "db"), "--docs", str(args.docs), "--budget", str(args.budget)]
-    try:
-        done = subprocess.run(cmd, check=False, capture_output=True, text=True, timeout=1500, cwd=where)
-        if not done.stdout.strip():
-            return {"error": (done.stderr.strip().splitlines() or ["died"])[-1][:200]}
-        return json.loads(done.stdout.strip().splitlines()[-1])
-    finally:
-        shutil.rmtree(where, ignore_errors=True)
-
-
-def main():
-    ap = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    ap.add_argument("--engines", default=",".join(ENGINES))
-    ap.add_argument("--runs", type=int, default=3)
-    ap.add_argument("--docs", type=int, default=100_000)
-    ap.add_argument("--budget", type=float, default=5, help="seconds at most per workload")
-    ap.add_argument("--max-foreign", type=float, default=0.3)
-    ap.add_argument("--json", help="write all single results here")
-    ap.add_argument("--child", action="store_true", help=argparse.SUPPRESS)
-    ap.add_argument("--path", help=argparse.SUPPRESS)
-    args = ap.parse_args()
-    if args.child:
-        return child(args)
-    return compare(args, ENGINES, run_one)
-
+PHASES = {"documents": documents}
 
 if __name__ == "__main__":
-    main()
+    parser = options(__doc__, PHASES, budget=5)
+    parser.add_argument("--docs", type=int, default=100_000)
+    main(parser, PHASES)

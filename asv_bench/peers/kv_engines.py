@@ -2,16 +2,10 @@
 import contextlib
 import itertools
 
+from harness import register
+
 BLOCK_CACHE = 512 << 20
 MEMTABLE = 64 << 20
-ENGINES = {}
-
-
-def register(name):
-    def wrap(cls):
-        ENGINES[name] = cls
-        return cls
-    return wrap
 
 
 class Engine:

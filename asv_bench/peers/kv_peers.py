@@ -8,22 +8,14 @@ half their range. Rates count operations, but entries for scans and keys for mul
 """
 import argparse
 import collections
-import gc
 import itertools
 import json
-import os
 import random
-import shutil
-import signal
-import statistics
-import subprocess
-import sys
-import tempfile
 import threading
 import time
 
-from harness import busy_seconds, disk_bytes, human, in_slices, own_seconds, reset_peak_rss, status_kb, wait_for_idle
-from kv_engines import ENGINES
+import kv_engines  # noqa: F401 (it registers the engines)
+from harness import ENGINES, disk_bytes, in_slices, main, options, run_phase, spawn
 
 KEY_BYTES, VALUE_BYTES = 16, 100
 
@@ -124,37 +116,6 @@ def exhaust(iterator):
     count = itertools.count()
     collections.deque(zip(iterator, count, strict=False), maxlen=0)
     return next(count)
-
-
-class Phase:
-    """What one child process measures; collects results and the machine's state around them."""
-
-    def __init__(self, engine, path, args):
-        self.engine, self.path, self.args = engine, path, args
-        self.results, self.info = {}, {}
-
-    def n(self, count):
-        return max(200, int(count * self.args.scale))
-
-    def start(self):
-        """Call when all input data is made, before the engine is opened."""
-        gc.collect()
-        gc.freeze()
-        reset_peak_rss()
-        self.base_rss, self.base_anon = status_kb("VmRSS", "RssAnon")
-        self.t0, self.busy0, self.own0 = time.perf_counter(), busy_seconds(), own_seconds()
-
-    def record(self, name, done, seconds):
-        self.results[name] = done / seconds if seconds else 0.0
-
-    def finish(self):
-        hwm, anon = status_kb("VmHWM", "RssAnon")
-        wall = time.perf_counter() - self.t0
-        foreign = (busy_seconds() - self.busy0) - (own_seconds() - self.own0)
-        self.info.update(peak_rss_mb=(hwm - self.base_rss) / 1024,
-                         anon_mb=(anon - self.base_anon) / 1024,
-                         foreign_cpu=foreign / wall, wall=wall)
-        return {"results": self.results, "info": self.info, "version": self.engine.version()}
 
 
 def fill(engine, keys, values, budget=1e9):
@@ -390,163 +351,27 @@ def phase_recover(p):
 PHASES = {"fill_seq": phase_fill_seq, "fill_batch": phase_fill_batch,
           "fill_sync": phase_fill_sync, "main": phase_main, "big": phase_big,
           "recover": phase_recover}
+ORDER = ["fill_seq", "fill_random", "fill_batch", "fill_sync", "get_hit", "get_hit_compacted", "get_miss", "multi_get",
+         "multi_get_loop", "scan_fwd", "scan_fwd_compacted", "scan_rev", "scan_rev_compacted", "range100",
+         "range100_compacted", "overwrite", "delete"]
 
 
-def child(args):
-    engine = ENGINES[args.engines]()
-    phase = dict(PHASES, recover_fill=phase_recover_fill)[args.child]
-    p = Phase(engine, args.path, args)
-    phase(p)
-    out = p.finish() if hasattr(p, "t0") else {}
-    print(json.dumps(out), flush=True)
-    os._exit(0)
-
-
-def spawn(args, engine, phase, path, **extra):
-    cmd = [sys.executable, os.path.abspath(__file__), "--child", phase, "--engines", engine,
-           "--path", path, "--scale", str(args.scale), "--budget", str(args.budget),
-           "--fill-budget", str(args.fill_budget)]
-    for k, v in extra.items():
-        cmd += ["--" + k, str(v)]
-    return subprocess.Popen(cmd, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-
-
-def run_phase(args, engine, phase):
-    where = tempfile.mkdtemp(prefix="kvpeers-", dir=args.tmp)
-    path = os.path.join(where, "db")
-    try:
-        if phase == "recover":
-            if not ENGINES[engine].persistent:
-                return {}
-            filler = spawn(args, engine, "recover_fill", path)
-            line = filler.stdout.readline()
-            if not line:
-                return {"error": filler.stderr.read()[-300:]}
-            filler.send_signal(signal.SIGKILL)
-            filler.wait()
-            proc = spawn(args, engine, "recover", path, filled=json.loads(line)["filled"])
-        else:
-            proc = spawn(args, engine, phase, path)
-        out, err = proc.communicate(timeout=1800)
-        if proc.returncode or not out.strip():
-            return {"error": err.strip().splitlines()[-1][:200] if err.strip() else "died"}
-        return json.loads(out.strip().splitlines()[-1])
-    finally:
-        shutil.rmtree(where, ignore_errors=True)
-
-
-def disk_sync_rate(tmp, count=300):
-    """fdatasync of a 128-byte append: what the disk itself gives."""
-    fd, name = tempfile.mkstemp(dir=tmp)
-    try:
-        t = time.perf_counter()
-        for _ in range(count):
-            os.write(fd, b"x" * 128)
-            os.fdatasync(fd)
-        return count / (time.perf_counter() - t)
-    finally:
-        os.close(fd)
-        os.remove(name)
-
-
-def tables(data, engines):
-    """Markdown: rates, then sizes and times. data[engine][name] = list of values, one a run."""
-    def table(title, names, fmt):
-        lines = [f"| {title} | " + " | ".join(engines) + " |", "|---" * (len(engines) + 1) + "|"]
-        for name in names:
-            cells = []
-            for e in engines:
-                v = data.get(e, {}).get(name)
-                if not v:
-                    cells.append("-")
-                    continue
-                m = statistics.median(v)
-                spread = f" ±{(max(v) - min(v)) / 2 / m * 100:.0f}%" if len(v) > 1 and m else ""
-                cells.append(fmt(m) + spread)
-            lines.append(f"| {name} | " + " | ".join(cells) + " |")
-        return "\n".join(lines)
-    rate_names, info_names = [], []
-    for e in engines:
-        for name in data.get(e, {}):
-            into = info_names if name.startswith("#") else rate_names
-            if name not in into:
-                into.append(name)
-    order = ["fill_seq", "fill_random", "fill_batch", "fill_sync", "get_hit", "get_hit_compacted",
-             "get_miss", "multi_get", "multi_get_loop", "scan_fwd", "scan_fwd_compacted",
-             "scan_rev", "scan_rev_compacted", "range100", "range100_compacted", "overwrite",
-             "delete"]
-    rate_names.sort(key=lambda x: (order.index(x) if x in order else 99, x))
-    return (table("per second", rate_names, human) + "\n\n" +
-            table("other", sorted(info_names), lambda x: f"{x:.1f}"))
-
-
-def main():
-    ap = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    ap.add_argument("--engines", default=",".join(ENGINES))
-    ap.add_argument("--phases", default=",".join(PHASES))
-    ap.add_argument("--runs", type=int, default=3)
-    ap.add_argument("--scale", type=float, default=1.0, help="factor on all counts")
-    ap.add_argument("--budget", type=float, default=20, help="seconds at most per read workload")
-    ap.add_argument("--fill-budget", type=float, default=120)
-    ap.add_argument("--max-foreign", type=float, default=0.3,
-                    help="repeat a phase if others used more of a core than this meanwhile")
-    ap.add_argument("--wait", type=float, default=300,
-                    help="seconds at most to wait for an idle machine before each phase")
-    ap.add_argument("--tmp", default=None, help="folder for the databases (default: the system's)")
-    ap.add_argument("--json", help="write all single results here; merged with what is there")
-    ap.add_argument("--list", action="store_true")
-    ap.add_argument("--child", help=argparse.SUPPRESS)
-    ap.add_argument("--path", help=argparse.SUPPRESS)
-    ap.add_argument("--filled", type=int, default=0, help=argparse.SUPPRESS)
-    args = ap.parse_args()
-    if args.child:
-        child(args)
-        return
-    if args.list:
-        for name, cls in ENGINES.items():
-            print(f"{name:18} {cls.settings}")
-        return
-    engines, phases = args.engines.split(","), args.phases.split(",")
-    data, versions = {}, {}
-    if args.json and os.path.exists(args.json):
-        with open(args.json) as f:
-            saved = json.load(f)
-        data, versions = saved["data"], saved["versions"]
-    for run in range(args.runs):
-        for phase in phases:
-            for engine in engines:
-                tries = []
-                while len(tries) < 3:
-                    idle = wait_for_idle(args.wait)
-                    tries.append(run_phase(args, engine, phase))
-                    info = tries[-1].get("info", {})
-                    foreign = info.get("foreign_cpu", 0)
-                    print(f"run {run + 1} {phase:10} {engine:16} before {idle:.2f} foreign "
-                          f"{foreign:.2f} {tries[-1].get('error', '')}", file=sys.stderr, flush=True)
-                    if foreign <= args.max_foreign or info["wall"] < 2:
-                        break       # short phases: the kernel's clock ticks are too coarse
-                out = min(tries, key=lambda o: o.get("info", {}).get("foreign_cpu", 0))
-                d = data.setdefault(engine, {})
-                if out.get("version"):
-                    versions[engine] = out["version"]
-                for name, rate in out.get("results", {}).items():
-                    d.setdefault(name, []).append(rate)
-                for name, value in out.get("info", {}).items():
-                    if name == "wall":
-                        continue
-                    if name in ("peak_rss_mb", "anon_mb", "foreign_cpu"):
-                        name = f"{phase}.{name}"
-                    d.setdefault("#" + name, []).append(value)
-        data.setdefault("disk", {}).setdefault("fdatasync", []).append(disk_sync_rate(args.tmp))
-        if args.json:
-            with open(args.json, "w") as f:
-                json.dump({"data": data, "versions": versions}, f, indent=0)
-    for e in engines:
-        print(f"- {e}: {versions.get(e, '?')}; {ENGINES[e].settings}")
-    print(f"- disk: {statistics.median(data['disk']['fdatasync']):.0f} fdatasync/s\n")
-    print(tables(data, [e for e in engines if e in data]))
-    return
+def run(engine, phase, path):
+    """Before the phase recover, another process fills the store and is killed."""
+    if phase != "recover":
+        return run_phase(engine, phase, path)
+    if not ENGINES[engine].persistent:
+        return {}
+    with spawn(engine, "recover_fill", path) as filler:
+        line = filler.stdout.readline()
+        if not line:
+            return {"error": filler.stderr.read()[-300:]}
+        filler.kill()
+    return run_phase(engine, phase, path, "--filled", str(json.loads(line)["filled"]))
 
 
 if __name__ == "__main__":
-    main()
+    parser = options(__doc__, PHASES, budget=20)
+    parser.add_argument("--fill-budget", type=float, default=120, help="seconds at most per workload that writes")
+    parser.add_argument("--filled", type=int, default=0, help=argparse.SUPPRESS)
+    main(parser, PHASES | {"recover_fill": phase_recover_fill}, run, ORDER)
