@@ -2,7 +2,7 @@
 
     python -m tests.support.postgresql.record FOLDER duckdb risingwave
 
-FOLDER has a folder with the sqllogictest scripts of each project.
+FOLDER has a folder with the sqllogictest scripts of each project: see tests/postgresql/recorded/README.md.
 A script is run by a private PostgreSQL and by PhantomDB, each with an empty schema: the statements that PostgreSQL's
 own run has passed (postgresql15-*.tsv). Kept are those to which both give the same answer; the others are printed.
 """
@@ -62,11 +62,10 @@ def main(suites: Path, names: list[str]) -> None:
     programs = folder_of_programs()
     assert programs is not None, "no PostgreSQL here"
     server = PostgresServer(programs)
-    RECORDED.mkdir(exist_ok=True)
     try:
         for name in names:
             scripts = {}
-            for row in (suites / f"postgresql15-{name}.tsv").read_text().splitlines():
+            for row in (RECORDED / f"postgresql15-{name}.tsv").read_text().splitlines():
                 file, numbers = row.split("\t")
                 path = next(path for path in (suites / name).rglob(Path(file).name) if path.as_posix().endswith(file))
                 if not any(part in path.read_text("utf-8") for part in _LEFT_OUT):
