@@ -94,6 +94,5 @@ nav:
       - consensus.md
       - distributed-transactions.md
       - Formats: [formats.md, formats-*.md]
-      - proofs.md
       - Decisions: [decisions/README.md, decisions/0*.md]
       - contributing.md

@@ -16,7 +16,6 @@ from tests.support.paths import ROOT, environment
 
 PAGES = [*sorted(ROOT.glob("*.md")), ROOT / "clients/javascript/README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 MODULE = re.compile(r"`((?:[\w.]+/)*\w+\.(?:pyx|pxd|py))\b")
-ELSEWHERE = ("slt_runner.py",)       # docs/conformance.md says so
 FOLDER = re.compile(r"""(?:(?:open|connect|MongoClient)\("|phantomdb:///)(\w+)\"""")
 SOURCE_FOLDERS = "phantomdb", "core", "frontends", "cluster", "tests", "asv_bench", "docs"
 PATH = re.compile(rf"`((?:{'|'.join(SOURCE_FOLDERS)}|clients)/[\w./-]*)`")
@@ -83,7 +82,7 @@ def test_named_modules_exist() -> None:
     """Pages name modules by the end of their path; the scripts of another project are not among them."""
     modules = module_paths()
     wrong = {f"{page.name}: {name}" for page in PAGES for name in MODULE.findall(page.read_text("utf-8"))
-             if name not in ELSEWHERE and not any(module.endswith(f"/{name}") for module in modules)}
+             if not any(module.endswith(f"/{name}") for module in modules)}
     assert not wrong, wrong
 
 
@@ -93,21 +92,6 @@ def test_named_paths_exist() -> None:
     wrong = {f"{page.name}: {path}" for page, path in paths
              if not any((ROOT / f"{path}{suffix}").exists() for suffix in ("", ".pyx"))}
     assert paths and not wrong, wrong
-
-
-def test_proofs_name_code_that_exists() -> None:
-    """In the last column, each name belongs to the module that is named before it."""
-    modules, wrong = module_paths(), []
-    for mutation in re.findall(r"^\|.*\|(.*)\|$", (ROOT / "docs" / "proofs.md").read_text("utf-8"), re.MULTILINE):
-        module, words = "", set()
-        for code in re.findall(r"`([^`]+)`", mutation):
-            if MODULE.match(f"`{code}"):
-                module = code
-                words = {word for path in modules if path.endswith(f"/{module}")
-                         for word in re.findall(r"\w+", (ROOT / path[1:]).read_text("utf-8"))}
-            elif module:
-                wrong += [f"{module}: {name}" for name in re.findall(r"[A-Za-z_]\w*", code) if name not in words]
-    assert not wrong, wrong
 
 
 def headings(page: Path) -> set[str]:

@@ -15,7 +15,7 @@ from tests.support.paths import ROOT
 from tests.support.server.served import shared_database
 
 DOCS = ROOT / "docs"
-FOR_CONTRIBUTORS = {"architecture", "consensus", "formats", "formats-catalog", "proofs", "protocol", "query", "status"}
+FOR_CONTRIBUTORS = {"architecture", "consensus", "formats", "formats-catalog", "protocol", "query", "status"}
 
 PEP_249_CONNECTION = """
     close commit rollback cursor Warning Error InterfaceError DatabaseError DataError OperationalError IntegrityError

@@ -1,0 +1,177 @@
+"""Mistakes in the Python source, each with the test that must notice it. tests/test_mutations.py makes them."""
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Mutation(NamedTuple):
+    file: str                        # in the package
+    right: str                       # stands in the file once
+    wrong: str
+    test: str
+
+
+_SWEEP = "tests/crash/test_crash_sweep.py::test_sampled_crashes_lose_nothing"
+
+MUTATIONS = {
+    # formats and pages
+    "a record's size is left out of the manifest's checksum": Mutation(
+        "core/storage/manifest.py", "crc32c_of(payload, crc32c_of(size))) + payload",
+        "crc32c_of(payload)) + payload",
+        "tests/docs/test_formats.py::test_tables_hold_what_was_flushed"),
+    "an option's default is not that of the manual": Mutation(
+        "core/options/__init__.py", "4 * _KIB, limits.MIN_BLOCK_BYTES", "8 * _KIB, limits.MIN_BLOCK_BYTES",
+        "tests/docs/test_docs.py::test_made_page_is_up_to_date"),
+    "a feed yields plain tuples": Mutation(
+        "core/storage/feed.py", "yield Batch(timestamp, tuple(Change", "yield (timestamp, tuple(Change",
+        "tests/docs/test_docs.py::test_python_runs"),
+    "importing the package loads json": Mutation(
+        "__init__.py", "TYPE_CHECKING = False", "import json\nTYPE_CHECKING = False",
+        "tests/test_packaging.py::test_import_is_light"),
+    # ingest
+    "an ingest does not flush earlier commits": Mutation(
+        "core/storage/ingest.py", "installing = False", "installing, background.flush = False, lambda: None",
+        "tests/core/storage/test_ingest.py::test_newer_than_all_before_and_older_than_all_after"),
+    "ingested pairs get no timestamp": Mutation(
+        "core/storage/ingest.py", "base_ts=timestamp", "base_ts=0",
+        "tests/core/storage/test_ingest.py::test_history_tells_one_moment"),
+    "a refused ingest leaves its files": Mutation(
+        "core/storage/ingest.py", "writer.discard()\n                raise\n            if writer.tables",
+        "raise\n            if writer.tables",
+        "tests/core/storage/test_ingest.py::test_out_of_order_is_named_and_nothing_is_added"),
+    "tables are removed though the manifest may name them": Mutation(
+        "core/storage/ingest.py", "if not installing:", "if True:",
+        "tests/core/storage/test_ingest.py::test_a_manifest_that_cannot_be_written"),
+    "an ingest goes below tables that it overlaps": Mutation(
+        "core/storage/ingest.py", "if depth and overlapping(", "if False and overlapping(",
+        "tests/core/storage/test_ingest.py::test_equals_a_dictionary"),
+    "feeds are not told of an ingest": Mutation(
+        "core/storage/ingest.py", "publish_ingest(timestamp, first, last)", "publish_ingest(timestamp, None, last)",
+        "tests/core/storage/test_ingest.py::test_an_open_feed_sees_ingests_in_commit_order"),
+    # checkpoints, verify and repair
+    "a checkpoint leaves out the memtables": Mutation(
+        "core/storage/checkpoint.py", "pinned(flushed=True)", "pinned()",
+        "tests/core/test_maintenance.py::test_a_checkpoint_holds_what_was_committed"),
+    "a checkpoint only links its files": Mutation(
+        "core/storage/checkpoint.py", "if error.errno not in NO_LINK:", "if True:",
+        "tests/core/test_maintenance.py::test_a_checkpoint_on_another_device_copies"),
+    "a folder without CURRENT opens as a new database": Mutation(
+        "core/storage/store_files.py", "self._require_no_files()", "pass",
+        "tests/core/storage/test_repair.py::test_the_manifest_is_rebuilt"),
+    "verify does not read a table's blocks": Mutation(
+        "core/storage/verification.py", "file.verify()", "pass",
+        "tests/core/test_maintenance.py::test_no_flipped_bit_in_tables_goes_unnoticed"),
+    "verify does not read the log": Mutation(
+        "core/storage/verification.py", "replay_log(self.files, self.directory, tree.first_log_segment, is_lost)",
+        "pass",
+        "tests/core/test_maintenance.py::test_damage_in_each_kind_of_file_is_named"),
+    "verify does not compare a table with the manifest": Mutation(
+        "core/storage/verification.py", "properties = file.properties\n", "return\n",
+        "tests/core/test_maintenance.py::test_a_table_of_the_same_size_is_not_the_same_table"),
+    "verify takes any value for that of a key": Mutation(
+        "core/storage/verification.py", "self.marks[index] == _mark(key, value_bytes)", "True",
+        "tests/core/test_maintenance.py::test_a_pointer_must_lead_to_the_value_of_its_key"),
+    "repair does not save damaged files": Mutation(
+        "core/storage/repair.py", "link_or_copy(self.files, self.path(name), os.path.join(folder, target))", "pass",
+        "tests/core/storage/test_repair.py::test_repair_keeps_all_but_what_is_damaged"),
+    "repair uses tables that were replaced": Mutation(
+        "core/storage/repair.py", "if number in salvaged.removed:", "if False:",
+        "tests/core/storage/test_repair.py::test_what_whole_records_of_the_manifest_say_is_not_forgotten"),
+    "repair takes a table's index for data": Mutation(
+        "core/storage/salvage.py", "entries[0][0] <= last_key and all(", "False and all(",
+        "tests/core/storage/test_repair.py::test_blocks_are_found_without_footer_or_lengths"),
+    # crashes and failing disks
+    "an edit of the manifest is not synced": Mutation(
+        "core/storage/manifest.py", "self._file.sync()", "pass", _SWEEP),
+    "a new manifest is not synced": Mutation(
+        "core/storage/manifest.py", "file.pwrite(data, 0)\n            file.sync()", "file.pwrite(data, 0)",
+        _SWEEP),
+    "a new folder's name is not synced": Mutation(
+        "core/storage/store_files.py", "self.file_system.sync_dir(os.path.dirname(self.directory))", "pass",
+        _SWEEP),
+    "one partition is flushed before the log is synced": Mutation(
+        "core/storage/background.py", "self.store.manifest.partitions > 1 or self.store.replica",
+        "self.store.replica", _SWEEP),
+    "pointers are flushed before their values are synced": Mutation(
+        "core/storage/background.py", "self.control.sync_values()\n        snapshots", "pass\n        snapshots",
+        _SWEEP),
+    "writers are not told that the disk is full": Mutation(
+        "core/storage/background.py", "set_background_failure(0 if error is None else _status_of(error))",
+        "set_background_failure(0)",
+        "tests/crash/test_faults.py::test_a_full_disk"),
+    "writers are not told that there is space again": Mutation(
+        "core/storage/background.py", "self._errors.pop(kind, None) is not None", "False",
+        "tests/crash/test_faults.py::test_a_full_disk"),
+    "closing does not seal the manifest": Mutation(
+        "core/storage/store.py", "self.manifest.seal()  ", "pass  ",
+        "tests/crash/test_bit_flips.py::test_flipped_bits"),
+    "open databases are forgotten at exit": Mutation(
+        "core/instance.py", "atexit.register(_abandon_all)", "",
+        "tests/crash/test_process_exit.py::test_ending_without_closing"),
+    # transactions and compaction
+    "get_for_update keeps its snapshot after waiting": Mutation(
+        "core/storage/transactions.py", "self._core.refresh()\n        return self.get_validated",
+        "return self.get_validated",
+        "tests/concurrency/test_invariants.py::test_counters_by_get_for_update_meet_no_conflict"),
+    "nobody looks for deadlocks": Mutation(
+        "core/storage/locks.py", "self._break_deadlock(owner, lock)", "pass",
+        "tests/concurrency/test_invariants.py::test_a_deadlock_ends_with_one_starting_again"),
+    "flushed memtables are forgotten under a scan": Mutation(
+        "core/storage/store_files.py", "self._flushed += flushed", "pass",
+        "tests/concurrency/test_readers.py::test_scan_keeps_what_it_began_with"),
+    "timestamps are dropped that a range delete needs": Mutation(
+        "core/storage/background.py", "forget_ts=not elsewhere", "forget_ts=True",
+        "tests/core/storage/test_partitions.py::test_a_range_delete_hides_only_what_is_older_in_every_partition"),
+    "a feed misses that the log was shortened while it began": Mutation(
+        "core/storage/feed.py", "store.log_complete_from_ts == complete_from_ts", "True",
+        "tests/core/storage/test_history.py::test_a_feed_notices_that_the_log_was_shortened_while_it_began"),
+    "a compaction leaves the cache cold": Mutation(
+        "core/storage/background.py", "hand_over(replaced, handles)", "pass",
+        "tests/core/storage/test_memory.py::test_a_compaction_leaves_the_cache_as_warm_as_it_was"),
+    # tables
+    "opening does not resume index builds": Mutation(
+        "core/tables/upkeep.py", "unfinished_builds(tables.catalogs.as_of(0)), left_ids", "[], left_ids",
+        "tests/core/tables/test_upkeep.py::test_opening_goes_on_with_a_build"),
+    "an index build that a crash interrupted stays unfinished": Mutation(
+        "core/tables/upkeep.py", "unfinished_builds(tables.catalogs.as_of(0)), left_ids", "[], left_ids",
+        "tests/crash/test_definitions_sweep.py::test_sampled_crashes"),
+    "an index build that fails is forgotten": Mutation(
+        "core/tables/upkeep.py",
+        "self._waiting.append(item)\n                self._condition.notify_all()\n            raise",
+        "pass\n            raise",
+        "tests/core/tables/test_upkeep.py::test_create_index_is_shown_and_handed_over"),
+    "the sweeper keeps a delete that a foreign key refused": Mutation(
+        "core/tables/sweep.py", "rows.transaction.core.rollback_to(mark)", "pass",
+        "tests/core/tables/test_upkeep.py::test_foreign_keys"),
+    "the sweeper leaves deferred checks deferred": Mutation(
+        "core/tables/sweep.py", "rows.pending.set_mode(None, False)", "pass",
+        "tests/core/tables/test_upkeep.py::test_foreign_keys"),
+    "the sweeper removes rows that have not expired": Mutation(
+        "core/tables/sweep.py", "not layout.expiry.is_alive(row, rows.now)", "True",
+        "tests/core/tables/test_upkeep.py::test_a_row_that_is_alive_is_never_removed"),
+    "changes are decoded by the first catalog": Mutation(
+        "core/tables/changes.py", "self._catalog_keys.get(VERSION_KEY) != self._version", "False",
+        "tests/core/tables/test_change_feed.py::test_definitions_of_their_moment"),
+    "a change has no old row": Mutation(
+        "core/tables/changes.py", "before.get(key) if old_rows is None", "None if old_rows is None",
+        "tests/core/tables/test_change_feed.py::test_rows_that_come_change_and_go"),
+    # queries
+    "FOR UPDATE is not validated": Mutation(
+        "core/query/changes/locking.py", "self._rows.keep_same(self._rows.space, key)", "pass",
+        "tests/frontends/sql/test_changes.py::test_for_update_is_validated_at_snapshot_isolation"),
+    "a new index is not saved as built": Mutation(
+        "core/query/sessions/session.py", "if after is not change.catalog:", "if False:",
+        "tests/frontends/sql/test_changes.py::test_an_index_made_over_rows_is_used"),
+    "a column copy ignores the transaction's own writes": Mutation(
+        "core/query/copies/reading.py", "changed.union(own) - expired", "changed - expired",
+        "tests/core/query/copies/test_copy_histories.py::test_any_history_gives_the_answers_of_the_row_executor"),
+    "a column copy ignores range deletes": Mutation(
+        "core/query/copies/changes.py", "self._delete_range(key, stop, timestamp)", "pass",
+        "tests/core/query/copies/test_copy_histories.py::test_any_history_gives_the_answers_of_the_row_executor"),
+    "DuckDB always sorts NULL last": Mutation(
+        "core/query/vector/lowering/expressions.py", "'FIRST' if key.nulls_first else 'LAST'", "'LAST'",
+        "tests/property/test_executors.py::test_executors_agree"),
+    "an error repeats the whole statement": Mutation(
+        "core/errors/statements.py", "len(message) > MESSAGE_CHARACTERS_MAX", "False",
+        "tests/frontends/sql/syntax/test_bad_input.py::test_what_is_too_large_is_refused"),
+}

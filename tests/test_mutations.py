@@ -1,0 +1,40 @@
+"""A test is worth something only if it can fail: each mistake of support/mutations.py is made in a copy of the
+package, and the test that it names has to notice. Consensus has its own, in support/cluster/mutants.py."""
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from tests.support.mutations import MUTATIONS
+from tests.support.paths import ROOT, environment
+
+PACKAGE = Path(phantomdb.__file__).absolute().parent
+
+
+def test_each_mutation_names_code_and_a_test_that_exist() -> None:
+    for name, mutation in MUTATIONS.items():
+        file, function = mutation.test.partition("[")[0].split("::")
+        assert (PACKAGE / mutation.file).read_text("utf-8").count(mutation.right) == 1, f"adapt the mutation: {name}"
+        assert f"def {function}(" in (ROOT / file).read_text("utf-8"), f"its test is gone: {name}"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", MUTATIONS)
+def test_a_mutation_makes_its_test_fail(name: str, tmp_path: Path) -> None:
+    mutation, copy = MUTATIONS[name], tmp_path / "phantomdb"
+    shutil.copytree(PACKAGE, copy, copy_function=lambda source, target: Path(target).symlink_to(source))
+    source = (copy / mutation.file).read_text("utf-8").replace(mutation.right, mutation.wrong)
+    compile(source, mutation.file, "exec")                   # or any test would fail
+    (copy / mutation.file).unlink()                          # a link: writing would change the real file
+    (copy / mutation.file).write_text(source, "utf-8")
+    command = [sys.executable, "-m", "pytest", "-qx", "--tb=line", "-p", "no:cacheprovider", "-m", "long or not long",
+               f"--basetemp={tmp_path / 'files'}", f"{ROOT}/{mutation.test}"]
+    done = subprocess.run(command, cwd=tmp_path, env=environment(tmp_path) | {"HYPOTHESIS_PROFILE": "ci"},
+                          capture_output=True, text=True, timeout=1800, check=False)
+    print(done.stdout[-3000:], done.stderr[-3000:])
+    assert done.returncode == pytest.ExitCode.TESTS_FAILED and " 1 failed" in f" {done.stdout.splitlines()[-1]}"
