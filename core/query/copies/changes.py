@@ -5,11 +5,13 @@
 `until` moves on in two ways. The change feed names the keys; it hands over the changes of all tables, so it is open
 only while queries make use of it. Without it, the engine can still tell that a table has not changed. A table that
 changes while the feed is closed stays behind until a query opens the feed at that point, if it still reaches so far.
+A table is no longer followed after a commit that changes more of it than its copy would take over.
 """
 from __future__ import annotations
 
 import threading
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
@@ -21,6 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 COMMIT_BYTES = 128 << 20             # the memory for one commit from the feed; a larger one interrupts it
+LARGE_COMMIT = 100                   # writes; a smaller commit is not compared with the size of its tables
 KEPT_CHANGES = 10_000                # that a copy has applied already, for readers of older snapshots
 OLD_CHANGES = 500_000                # the most that the feed may gather from versions, where the log has none
 OLD_FACTOR = 8                       # ... and the most entries that it may pass for them, in rows of the table
@@ -28,7 +31,7 @@ OLD_FACTOR = 8                       # ... and the most entries that it may pass
 
 class _TableChanges:
     def __init__(self, table: int, timestamp: int) -> None:
-        self.range = id_range(table)
+        self.table, self.range = table, id_range(table)
         self.since = self.until = timestamp                  # all changes in (since, until] are listed
         self.timestamps: list[int] = []
         self.keys: list[bytes] = []
@@ -40,9 +43,11 @@ class _TableChanges:
 
 
 class ChangedKeys:
-    """Thread safe. Keys are whole keys, with the table's id."""
+    """Thread safe. Keys are whole keys, with the table's id. `most_changes(table)`: the number of keys in one commit
+    beyond which its changes are of no use, or None."""
 
-    def __init__(self, store: LocalStore) -> None:
+    def __init__(self, store: LocalStore, most_changes: Callable[[int], int | None]) -> None:
+        self._most_changes = most_changes
         self._store, self._rows = store, KeySpace(store.engine, ROWS_PREFIX)
         self._lock = threading.Lock()
         self._tables: dict[bytes, _TableChanges] = {}        # by the prefix of their keys
@@ -58,9 +63,11 @@ class ChangedKeys:
     def begin(self, table: int) -> Snapshot:
         """Follows a table from now on. Returns the present, which the caller closes."""
         with self._lock:
+            if self._feed is not None:
+                self._advance()                              # it may close the feed
             if self._feed is None:
                 self._open(None)
-            self._advance()
+                self._advance()
             snapshot = self._rows.snapshot_at(0)
             changes = self._tables.get(id_prefix(table))
             if changes is None or not changes.is_fed:
@@ -85,6 +92,8 @@ class ChangedKeys:
                 return None
             if changes.until < newer:
                 self._advance()
+            if self._tables.get(id_prefix(table)) is not changes:
+                return None
             if changes.until < newer and self._reaches(changes.until, row_count):
                 self._open(changes.until)
                 self._advance()
@@ -114,7 +123,7 @@ class ChangedKeys:
         """Catches up with the present. It closes the feed if that has handed over so many changes for nothing."""
         with self._lock:
             if self._tables:
-                self._advance()
+                self._advance(may_close=True)
             if self.unused > most_unused:
                 self._close_feed()
 
@@ -125,12 +134,13 @@ class ChangedKeys:
 
     # ---- under the lock
 
-    def _advance(self) -> None:
+    def _advance(self, *, may_close: bool = False) -> None:
+        """`may_close`: no query waits for the changes."""
         snapshot = self._rows.snapshot_at(0)
         now = snapshot.timestamp
         if self._feed is not None:
             try:
-                now = self._read_feed(self._feed, now)
+                now = self._read_feed(self._feed, now, may_close=may_close)
             except BaseException as error:
                 self._close_feed()
                 if not isinstance(error, PhantomError):
@@ -153,8 +163,8 @@ class ChangedKeys:
             self._store.check_usable()
             return True
 
-    def _read_feed(self, feed: Feed, now: int) -> int:
-        """Records the commits up to `now` at least, and returns how far it came."""
+    def _read_feed(self, feed: Feed, now: int, *, may_close: bool) -> int:
+        """Records the commits up to `now` at least, and returns how far it came; or it closes the feed on the way."""
         tables, timestamp = self._tables, 0
         while timestamp < now and (batch := feed.next_batch()) is not None:
             timestamp, writes = batch
@@ -165,7 +175,22 @@ class ChangedKeys:
                 elif (changes := tables.get(key[:ID_BYTES])) and changes.is_fed and timestamp > changes.until:
                     changes.keys.append(key)
                     changes.timestamps.append(timestamp)
+            if len(writes) > LARGE_COMMIT and self._drop_overrun(timestamp, len(writes)) and (may_close or not tables):
+                for changes in tables.values():
+                    if changes.is_fed:
+                        changes.until = max(changes.until, timestamp)
+                self._close_feed()                           # more such commits are likely to follow
+                return now
         return max(now, timestamp)
+
+    def _drop_overrun(self, timestamp: int, write_count: int) -> bool:
+        """Stops following the tables of which the newest commit has changed too much. Returns whether there are any."""
+        overrun = [prefix for prefix, changes in self._tables.items()
+                   if (most := self._most_changes(changes.table)) is not None and write_count > most
+                   and len(set(changes.keys[bisect_left(changes.timestamps, timestamp):])) > most]
+        for prefix in overrun:
+            del self._tables[prefix]
+        return bool(overrun)
 
     def _delete_range(self, start: bytes, stop: bytes, timestamp: int) -> None:
         for changes in self._tables.values():

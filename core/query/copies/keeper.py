@@ -69,7 +69,7 @@ class ColumnCopies:
         self._engine, self.store = engine, engine.store
         options = self.store.options
         self.is_allowed = options.column_cache_bytes > 0 and options.query_memory_bytes >= LEAST_MEMORY_BYTES
-        self.changes = ChangedKeys(self.store)
+        self.changes = ChangedKeys(self.store, self._most_changes_of)
         self._rows = KeySpace(self.store.engine, ROWS_PREFIX)
         self._folder = files.CopyFolder(self.store) if options.file_system is None else None
         self._mutex = threading.Lock()
@@ -196,6 +196,13 @@ class ColumnCopies:
     @staticmethod
     def most_changes(copy: ColumnCopy) -> int:
         return max(FEW_CHANGES, round(copy.row_count * CHANGED_SHARE))
+
+    def _most_changes_of(self, table: int) -> int | None:
+        """None: a new copy is being made, whose size is not known yet. It needs no lock."""
+        demand = self._demands.get(table)
+        if demand is not None and demand.making is not None:
+            return None
+        return None if (copy := self._copies.get(table)) is None else self.most_changes(copy)
 
     def _bring_forward(self, copy: ColumnCopy, timestamp: int, keys: Sequence[bytes]) -> None:
         tables = self._engine.tables

@@ -329,6 +329,20 @@ def test_upkeep_applies_many_changes_and_renews_a_worn_copy(db: phantomdb.Databa
     assert by_copy(db) == [(ROWS, ROWS + 2000)] and db.queries.copies.all()[0].dead_count == 0
 
 
+def test_the_feed_is_not_read_beyond_a_commit_that_outdates_the_copy(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE s AS SELECT i AS id, 1 AS a FROM generate_series(1, 200) AS g(i)")
+    assert by_copy(db, "SELECT sum(a) FROM s") == [(200,)]
+    db.sql("UPDATE s SET a = 2 WHERE id = 1")
+    for _ in range(3):
+        db.sql("UPDATE t SET a = a + 1")
+    db.sql("UPDATE s SET a = 2 WHERE id = 2")
+    tend(db)
+    assert db.queries.copies.changes.unused == 1 + ROWS
+    assert [copy["table"] for copy in db.stats()["column_copies"]] == ["s"]
+    assert by_copy(db, "SELECT sum(a) FROM s") == [(202,)] and made(db) == 2
+    assert ask(db) == [(ROWS, 4 * ROWS)]
+
+
 def test_a_dropped_table_leaves_no_file(db: phantomdb.Database, tmp_path: Path) -> None:
     assert len(files_of(tmp_path / "db")) == 2
     db.sql("DROP TABLE t")
