@@ -22,7 +22,7 @@ from enum import Enum
 from functools import cache, lru_cache, partial
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from msgspec import NODEFAULT, Struct
+from msgspec import NODEFAULT, Raw, Struct, msgpack
 from msgspec.structs import FieldInfo, fields
 
 from phantomdb.core import values
@@ -34,8 +34,6 @@ from phantomdb.core.values import Interval, Type, is_uuid
 
 if TYPE_CHECKING:
     from uuid import UUID
-
-    from msgpack import Packer
 
 T = TypeVar("T")
 Check = Callable[[object], bool]
@@ -89,24 +87,19 @@ _SCALAR_READERS: dict[str, Callable[..., object]] = {
 def encode(value: object) -> bytes:
     """The bytes of a catalog object, expression, plan or value. InvalidArgument: the catalog cannot hold its type, or
     that of something in it. StatementTooComplex: nested too deeply."""
-    from msgpack import Packer  # imported only by databases that have tables
-    packer = Packer(autoreset=False)
     try:
-        _pack(value, MAX_DEPTH, packer)
-        encoded: bytes = packer.bytes()
+        return msgpack.encode(_tagged(value, MAX_DEPTH))
     except RecursionError:
         raise StatementTooComplex from None
     except UnicodeEncodeError:
         raise InvalidArgument("a text in the catalog is not valid Unicode: it has half a surrogate pair") from None
-    return encoded
 
 
 def decode(data: bytes, kind: type[T]) -> T:
     """The object of class `kind` that `encode` turned into these bytes. CorruptionError: they do not hold one."""
-    from msgpack import unpackb
     try:
-        value = _unpack(unpackb(data, strict_map_key=False), MAX_DEPTH)
-    except (ValueError, TypeError, InvalidOperation, OverflowError) as error:    # includes errors of msgpack and UTF-8
+        value = _unpack(_parsed(data), MAX_DEPTH)
+    except (ValueError, TypeError, InvalidOperation, OverflowError) as error:    # includes errors of msgspec and UTF-8
         raise CorruptionError(f"a row of the catalog cannot be read: {error}") from error
     if not isinstance(value, kind):
         raise CorruptionError(f"a row of the catalog is a {type(value).__name__}, not a {kind.__name__}")
@@ -115,58 +108,52 @@ def decode(data: bytes, kind: type[T]) -> T:
 
 # -------------------------------------------------------------------- writing
 
-def _pack(value: object, depth: int, packer: Packer) -> None:
-    """Packs item by item, because the packer's own recursion is shallower than the nesting that the catalog allows."""
+def _tagged(value: object, depth: int) -> object:
+    """`value` in the types that MessagePack has."""
     kind = type(value)
     if kind in _PLAIN or (kind is int and _INT_MIN <= cast("int", value) <= _INT_MAX):
-        packer.pack(value)
-        return
+        return value
     if depth == 0:
         raise StatementTooComplex
     if type(value) is Type and not (value.element or value.parts or value.enumeration or value.composite):
-        packer.pack(_type_as_lists(value, value.alias))
-    elif kind is tuple or kind is list:
-        _pack_all("t" if kind is tuple else "l", cast("tuple[object, ...]", value), depth - 1, packer)
-    elif kind is dict:
-        mapping = cast("dict[object, object]", value)
-        packer.pack_map_header(len(mapping))
-        for key, item in mapping.items():
+        return _encoded_type(value, value.alias)
+    if kind is tuple or kind is list:
+        return _tagged_items("t" if kind is tuple else "l", cast("tuple[object, ...]", value), depth - 1)
+    if kind is dict:
+        mapping: dict[object, object] = {}
+        for key, item in cast("dict[object, object]", value).items():
             if type(key) not in (str, int):
                 raise InvalidArgument(f"the catalog cannot hold a key of type {type(key).__name__}")
-            packer.pack(key)
-            _pack(item, depth - 1, packer)
-    elif known := _tags().get(kind):
-        _pack_fields(value, _shape(known), depth - 1, packer)
-    elif scalar := _SCALARS.get(kind):
-        _pack_all(scalar[0], scalar[1](value), depth, packer)
-    elif isinstance(value, Enum) and kind.__name__ in _enums():
-        _pack_all(kind.__name__, (value.value,), depth, packer)
-    elif isinstance(value, datetime.date) and hasattr(value, "infinity"):
-        _pack_all("infinite", cast("Any", value.__reduce__())[1], depth, packer)
-    elif is_uuid(value):
-        _pack_all("uuid", (cast("UUID", value).bytes,), depth, packer)
-    else:
-        raise InvalidArgument(f"the catalog cannot hold a {kind.__name__}")
+            mapping[key] = _tagged(item, depth - 1)
+        return mapping
+    if known := _tags().get(kind):
+        return _tagged_fields(value, _shape(known), depth - 1)
+    if scalar := _SCALARS.get(kind):
+        return _tagged_items(scalar[0], scalar[1](value), depth)
+    if isinstance(value, Enum) and kind.__name__ in _enums():
+        return _tagged_items(kind.__name__, (value.value,), depth)
+    if isinstance(value, datetime.date) and hasattr(value, "infinity"):
+        return _tagged_items("infinite", cast("Any", value.__reduce__())[1], depth)
+    if is_uuid(value):
+        return _tagged_items("uuid", (cast("UUID", value).bytes,), depth)
+    raise InvalidArgument(f"the catalog cannot hold a {kind.__name__}")
 
 
 @lru_cache(256)
-def _type_as_lists(value: Type, _alias: str) -> object:
-    """What its bytes say, to be packed in one call: most columns have one of a few types."""
-    from msgpack import Packer, unpackb
-    packer = Packer(autoreset=False)
-    _pack_fields(value, _shape("Type"), MAX_DEPTH, packer)
-    return unpackb(packer.bytes())
+def _encoded_type(value: Type, _alias: str) -> Raw:
+    """Cached, because most columns have one of a few types."""
+    return Raw(msgpack.encode(_tagged_fields(value, _shape("Type"), MAX_DEPTH)))
 
 
-def _pack_all(tag: str, items: Collection[object], depth: int, packer: Packer) -> None:
-    packer.pack_array_header(1 + len(items))
-    packer.pack(tag)
-    for item in items:
-        _pack(item, depth, packer)
+def _tagged_items(tag: str, items: Collection[object], depth: int) -> list[object]:
+    tagged: list[object] = [tag]
+    for item in items:                                       # not a comprehension: it would add a call to each level
+        tagged.append(_tagged(item, depth))
+    return tagged
 
 
-def _pack_fields(value: object, shape: _Shape, depth: int, packer: Packer) -> None:
-    stored: list[tuple[str, object]] = []
+def _tagged_fields(value: object, shape: _Shape, depth: int) -> list[object]:
+    stored: dict[str, object] = {}
     for name, check, default in shape.fields:
         item = getattr(value, name)
         if item is default:
@@ -174,19 +161,19 @@ def _pack_fields(value: object, shape: _Shape, depth: int, packer: Packer) -> No
         if not check(item):
             raise InvalidArgument(f"{shape.tag}.{name} cannot be a {type(item).__name__}, or contains an invalid value")
         if type(item) is not type(default) or item != default:
-            stored.append((name, item))
-    packer.pack_array_header(2)
-    packer.pack(shape.tag)
-    packer.pack_map_header(len(stored))
-    for name, item in stored:
-        packer.pack(name)
-        if type(item) in _PLAIN:                             # most are: spares a call
-            packer.pack(item)
-        else:
-            _pack(item, depth, packer)
+            stored[name] = item if type(item) in _PLAIN else _tagged(item, depth)        # most are plain
+    return [shape.tag, stored]
 
 
 # -------------------------------------------------------------------- reading
+
+def _parsed(data: bytes) -> object:
+    try:
+        # The first pass allocates nothing, and refuses lengths that the bytes do not bear out.
+        return msgpack.decode(msgpack.decode(data, type=Raw))
+    except RecursionError:
+        raise ValueError("nested too deeply") from None
+
 
 def _unpack(item: Any, depth: int) -> Any:
     kind = type(item)

@@ -4,7 +4,7 @@ from __future__ import annotations
 from functools import cache
 from typing import TypeVar, cast
 
-from msgspec import Struct
+from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
 
 T = TypeVar("T")
@@ -59,8 +59,7 @@ def without_descriptions(value: T) -> T:
 
 def newer_part(encoded: bytes) -> str | None:
     """The name of such a class or field in an object as codec.py encodes it; None if it has none."""
-    from msgpack import unpackb
-    waiting = [unpackb(encoded, strict_map_key=False)]
+    waiting = [msgpack.decode(encoded)]
     while waiting:
         item = waiting.pop()
         if type(item) is dict:

@@ -18,6 +18,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
+from msgspec import DecodeError, msgpack
+
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import FIRST_ID
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, counter_key, restart_key
@@ -210,19 +212,14 @@ def _read(transaction: KeyTransaction, sequence: Sequence) -> _State | None:
     data = transaction.kv.get(counter_key(sequence.id))
     if data is None:
         return None
-    from msgpack import unpackb  # not needed by transactions without numbers
     try:
-        last, is_called = unpackb(data)
-        if type(last) is not int or type(is_called) is not bool:
-            raise ValueError("it is not a number with a flag")
-    except (ValueError, TypeError) as error:
+        return msgpack.decode(data, type=tuple[int, bool])
+    except DecodeError as error:
         raise CorruptionError(f"the counter of sequence {sequence.id} cannot be read: {error}") from error
-    return last, is_called
 
 
 def _write(transaction: KeyTransaction, sequence: Sequence, state: _State) -> None:
-    from msgpack import packb
-    transaction.kv.put(counter_key(sequence.id), packb(state))
+    transaction.kv.put(counter_key(sequence.id), msgpack.encode(state))
 
 
 def _advance(transaction: KeyTransaction, sequence: Sequence, wanted: int, must_exist: bool) -> tuple[int, int]:

@@ -154,9 +154,13 @@ def _value(code: int, data: bytes) -> Any:
 
 def _read_standard_timestamp(data: bytes) -> datetime.datetime:
     """MessagePack's own type, which the libraries of many languages send for a moment."""
-    import msgpack
-    nanoseconds: int = msgpack.Timestamp.from_bytes(data).to_unix_nano()
-    return _EPOCH_UTC + nanoseconds // 1000 * _MICROSECOND
+    if len(data) == 12:
+        nanoseconds, seconds = struct.unpack(">Iq", data)
+    else:
+        nanoseconds, seconds = divmod(struct.unpack(">I" if len(data) == 4 else ">Q", data)[0], 1 << 34)
+    if nanoseconds >= 10**9:
+        raise ValueError("its nanoseconds make a second or more")
+    return _EPOCH_UTC + datetime.timedelta(seconds=seconds, microseconds=nanoseconds // 1000)
 
 
 def _read_bson(data: bytes) -> Any:

@@ -169,9 +169,12 @@ def test_nested_values(both: tuple[Any, Any], way: str, value: Any) -> None:
     assert agree(value, outcome(way, both[0], value), outcome(way, both[1], value))
 
 
-def test_the_timestamp_of_messagepack() -> None:
-    moment = unpacked(msgpack.packb(msgpack.Timestamp(5, 1999)))
-    assert moment == datetime.datetime(1970, 1, 1, 0, 0, 5, 1, datetime.UTC)
+@pytest.mark.parametrize(("seconds", "nanoseconds"), [
+    (5, 0), (5, 1999), (1 << 33, 999_999_999), (1 << 34, 0), (-1, 1999)])
+def test_the_timestamp_of_messagepack(seconds: int, nanoseconds: int) -> None:
+    moment = unpacked(msgpack.packb(msgpack.Timestamp(seconds, nanoseconds)))
+    since = datetime.timedelta(seconds=seconds, microseconds=nanoseconds // 1000)
+    assert moment == datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC) + since
 
 
 def test_json_is_converted_before_documents_were_used() -> None:

@@ -53,6 +53,20 @@ def test_short_floats_and_numbers_in_more_bytes_than_they_need() -> None:
     assert unpacked(b"\xcf" + bytes(7) + b"\x05") == unpacked(b"\xd3" + bytes(7) + b"\x05") == 5
 
 
+@pytest.mark.parametrize("data", [b"", b"\xff" * 8, bytes(5), b"\xff" * 12], ids=repr)
+def test_a_damaged_standard_timestamp_is_refused(data: bytes) -> None:
+    with pytest.raises(CorruptionError):
+        unpacked(b"\xc7%c\xff%b" % (len(data), data))
+
+
+def test_the_head_of_a_list_is_read_without_the_rest() -> None:
+    codec = Codec(repr, lambda _code, data: data)
+    assert codec.head(msgpack.packb([7, 1.5, *range(100)])[:20], 2) == [7, 1.5]
+    for data in (b"", b"\x07\x07\x07", b"\x91\x07\x07", b"\x92\x07\xcd\x01"):
+        with pytest.raises(CorruptionError):
+            codec.head(data, 2)
+
+
 def test_results_in_arrow_that_are_damaged() -> None:
     with phantomdb.open("/db", file_system=MemoryFileSystem()) as database:
         result = database.sql("SELECT i, 'cup ' || i AS name FROM generate_series(1, 20000) AS i")

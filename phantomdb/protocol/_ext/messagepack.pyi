@@ -18,3 +18,5 @@ class Codec:
         """TypeError, ValueError: it cannot be written."""
     def unpack(self, data: bytes | bytearray | memoryview) -> Any:
         """From bytes or a buffer. CorruptionError: the data is not exactly one value."""
+    def head(self, data: bytes, count: int) -> list[Any]:
+        """The first `count` items of a list, whatever follows them. CorruptionError: the data does not begin so."""

@@ -3,6 +3,9 @@
 Decoding never allocates more than the message's actual bytes account for, whatever lengths it claims.
 
 Below the fields of a message, a bson.Int64 is an "int 64" even if it is small: any other reader sees a number.
+
+Everything else in PhantomDB uses msgspec, which cannot speak this protocol: it does not tell how a number was written,
+and it writes decimals, dates and UUIDs as texts without asking a hook (docs/protocol.md wants extension types).
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
@@ -139,6 +142,14 @@ cdef class Codec:
             return value
         finally:
             PyBuffer_Release(&view)
+
+    def head(self, bytes data not None, Py_ssize_t count):
+        """The first `count` items of a list, whatever follows them. CorruptionError: the data does not begin so."""
+        cdef const char *p = PyBytes_AS_STRING(data)
+        cdef const char *end = p + PyBytes_GET_SIZE(data)
+        if take_list(&p, end) < count:
+            damaged("a message is not a list, or too short a one")
+        return self.take_items(&p, end, count, 0)
 
     cdef int put(self, object value, Buffer *out, int depth) except -1:
         cdef type kind = type(value)

@@ -19,15 +19,13 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-import msgpack
-
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.errors import CommitUnknown, InvalidArgument, NotLeader, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
 from phantomdb.protocol.answers import Documents, Rows, State, Wire
 from phantomdb.protocol.errors import STATE_LOST, AnswerLost
-from phantomdb.protocol.values import packed, unpacked
+from phantomdb.protocol.values import codec, packed, unpacked
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transaction import TransactionCore
@@ -284,10 +282,8 @@ def _row(number: int, when: float, answer: bytes) -> bytes:
 
 def head(row: bytes) -> tuple[int, float]:
     """The call's number and time, without decoding the answer, which may need PyMongo."""
-    reader = msgpack.Unpacker()
-    reader.feed(row)
-    reader.read_array_header()
-    return reader.unpack(), reader.unpack()
+    number, when = codec.head(row, 2)
+    return number, when
 
 
 def _core(transaction: KeyTransaction | TransactionCore) -> TransactionCore:

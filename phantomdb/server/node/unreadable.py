@@ -3,10 +3,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-import msgpack
-
-from phantomdb.core.errors import LimitExceeded
+from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.protocol.frames import LONG
+from phantomdb.protocol.values import codec
 
 if TYPE_CHECKING:
     from phantomdb.protocol._ext.zmtp import Frames
@@ -17,11 +16,9 @@ HEAD_BYTES = 16                          # of a message, with room for any call'
 
 def call_for(head: bytes, error: Exception) -> list[Any]:
     """The call that stands for the message that begins with `head`. Its number is None if not even that can be read."""
-    reader = msgpack.Unpacker(max_buffer_size=HEAD_BYTES)
-    reader.feed(head[:HEAD_BYTES])
     try:
-        number = reader.unpack() if reader.read_array_header() else None
-    except (ValueError, msgpack.UnpackException):
+        number, = codec.head(bytes(head[:HEAD_BYTES]), 1)
+    except CorruptionError:
         number = None
     return [number if type(number) is int else None, NAME, error]
 

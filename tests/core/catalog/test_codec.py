@@ -133,6 +133,7 @@ INT_PACKED = ["Type", {"kind": ["Kind", 2], "bits": 32}]
 
 @pytest.mark.parametrize("data", [
     b"", b"\xc1", b"\xa2\xff\xff",                                               # no MessagePack
+    b"\x92\xa1t" * 100_000 + b"\0", b"\xdd\0\0\x10\0" * 2000,                  # too deep, lengths that lie
     encode(5)[:-1], encode("abc")[:-1], encode("abc") + b"\0",
     packed("Nothing", {}), packed("plan.Nothing", {}), packed("object", {}), packed(1, {}), packed(), packed(["t"]),
     packed("Column"), packed("Column", 5), packed("Column", {}, {}),
