@@ -29,7 +29,6 @@ OPENING = {
 }
 STATEMENT = {
     "": "frontends plugin",
-    "plugin": "_names access catalog documents errors fast frontend plans postgres rows sessions text values",
     "core": "activity context frontends functions plans query tables values version",
     "core._ext": "rows text values",
     "core._ext.rows": """
@@ -41,16 +40,17 @@ STATEMENT = {
     "core.catalog": "catalog codec maps newer objects sequences signatures storage",
     "core.errors": "statements",
     "core.functions": "index registry",
-    "core.plans": "builder evaluate facts plan",
+    "core.plans": "builder evaluate facts plan rewrite",
     "core.query": "engine execution fast functions live planning query_executor result rows sessions",
     "core.query.fast": "attempts control parameters plans prepared queries statements",
     "core.query.live": "queries",
-    "core.query.planning": "known_fields optimizer rewrite",
+    "core.query.planning": "known_fields optimizer",
     "core.query.rows": "ahead common executor parts",
     "core.query.sessions": "routines services session state",
     "core.support": "bounded cancellation pattern",
     "core.tables": "collections layout_cache rows subscription temporary",
     "core.values": "coercion dynamic_types numbers ordering parameters time_zones",
+    "plugin": "_names access catalog documents errors fast frontend plans postgres rows sessions text values",
 }
 
 # They take longer to load than a statement to run, or bring such modules along.

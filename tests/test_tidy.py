@@ -246,3 +246,12 @@ def test_there_is_no_circle_of_imports() -> None:
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     assert "phantomdb.core.query.engine" in imports["phantomdb.core.query.sessions.state"]        # for types
     TopologicalSorter(imports).prepare()
+
+
+def test_the_product_imports_no_module_by_an_earlier_name() -> None:
+    """Those names are kept for the programs of earlier releases."""
+    graph = grimp.build_graph("phantomdb", cache_dir=None)
+    earlier = [".".join(("phantomdb", *path.relative_to(ROOT).with_suffix("").parts))
+               for path in (ROOT / "core").rglob("*.py") if path.read_text("utf-8").startswith('"""An earlier name')]
+    assert earlier
+    assert not {name: users for name in earlier if (users := graph.find_modules_that_directly_import(name))}

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from phantomdb.core._ext.rows.statement_runs import GuardedRun
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, facts
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
 from phantomdb.core.query.fast.statements import FastStatement, Parameters
-from phantomdb.core.query.planning.rewrite import walk
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_writer import Unfinished

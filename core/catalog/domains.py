@@ -19,7 +19,7 @@ from phantomdb.core.catalog.objects import VALUE_ID, Check, Column, Domain, Stor
 from phantomdb.core.catalog.work import Change, RowWork, ValidateCheck
 from phantomdb.core.errors.statements import DuplicateObject, UndefinedObject
 from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.rewrite import transform
+from phantomdb.core.plans.rewrite import transform
 
 
 def create_domain(catalog: Catalog, domain: Domain) -> Change:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from phantomdb.core.catalog.objects import Policy, StoredExpression, Table
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
-from phantomdb.core.query.planning.rewrite import references, walk
+from phantomdb.core.plans.rewrite import references, walk
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog

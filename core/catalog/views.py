@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 from phantomdb.core.catalog.objects import View
 from phantomdb.core.errors.statements import ViewNotUpdatable
 from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.rewrite import transform
+from phantomdb.core.plans.rewrite import transform
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

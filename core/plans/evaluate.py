@@ -54,7 +54,7 @@ from phantomdb.core.plans.plan import (
     Subquery,
     SubqueryKind,
 )
-from phantomdb.core.query.planning.rewrite import chain
+from phantomdb.core.plans.rewrite import chain
 from phantomdb.core.values import OBJECT_NAMES, TIMESTAMP, Kind, Type, Value, coercion
 from phantomdb.core.values.ordering import is_plain, sort_key
 

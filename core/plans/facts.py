@@ -14,7 +14,7 @@ from typing import Any
 from phantomdb.core.functions.registry import Volatility, volatility_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import is_immutable_cast
-from phantomdb.core.query.planning.rewrite import created_columns, reading_names
+from phantomdb.core.plans.rewrite import created_columns, reading_names
 
 NULL = 1                                 # it has a constant that is NULL
 SUBQUERY = 2

@@ -25,7 +25,7 @@ from phantomdb.core.catalog.keys import id_prefix, id_range
 from phantomdb.core.catalog.objects import Index, IndexColumn, IndexState, Table
 from phantomdb.core.errors.statements import ProgramLimitExceeded
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.query.planning.rewrite import columns_of
+from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.values import JSON_NULL, MAX_DECIMAL_PRECISION, Kind, Type, Value
 
 ID_BYTES = 4

@@ -17,7 +17,7 @@ from phantomdb.core._ext.storage.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.errors.statements import CardinalityViolation, NumericValueOutOfRange, TriggeredDataChange
-from phantomdb.core.query.planning.rewrite import columns_of
+from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.actions import plan_actions

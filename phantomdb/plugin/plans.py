@@ -6,7 +6,7 @@ __all__, __getattr__ = publish(globals(), {
     "phantomdb.core.plans.builder": "COMPARISONS, Builder, is_untyped, type_of_all, type_of_value",
     "phantomdb.core.functions.registry": "FunctionKind, Like, Overload, Volatility, overloads, register, resolve",
     "phantomdb.core.functions.text.expressions": "Expression as RegularExpression",
-    "phantomdb.core.query.planning.rewrite": "outputs, references, renumbered, substitute, transform, walk",
+    "phantomdb.core.plans.rewrite": "outputs, references, renumbered, substitute, transform, walk",
     "phantomdb.core.query.planning.optimizer": "conjuncts",
     "phantomdb.core.plans.facts": "CONTEXT, ELSEWHERE, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts",
     "phantomdb.core.plans.evaluate": "Evaluator, compile_expression, is_immutable_cast",

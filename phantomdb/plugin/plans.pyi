@@ -5,7 +5,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import COMPARISONS, Builder, is_untyped, type_of_all, type_of_value
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, overloads, register, resolve
 from phantomdb.core.functions.text.expressions import Expression as RegularExpression
-from phantomdb.core.query.planning.rewrite import outputs, references, renumbered, substitute, transform, walk
+from phantomdb.core.plans.rewrite import outputs, references, renumbered, substitute, transform, walk
 from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression, is_immutable_cast

@@ -49,7 +49,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.planning.rewrite import transform
+from phantomdb.core.plans.rewrite import transform
 
 # -------------------------------------------------------------------- keeping all in step
 

@@ -26,7 +26,7 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.partitions.tree import ancestors, root_of
 from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.rewrite import transform
+from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import BOOL, TEXT
 
 # Names of checks that no user gives: the root's, that each row has a partition; a partition's, for NOT NULL.

@@ -10,7 +10,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.files.loading import stored_columns
 from phantomdb.core.files.values import Batch, RowInErrors
 from phantomdb.core.plans.facts import ROUTINE, facts
-from phantomdb.core.query.planning.rewrite import columns_of
+from phantomdb.core.plans.rewrite import columns_of
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 from phantomdb.core._ext.rows.row_changes import OnConflict, RowChange, RowDelete, RowInsert, RowUpdate
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import PARAMETER, RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
+from phantomdb.core.plans.rewrite import columns_of, outputs, references, substitute, transform, walk
 from phantomdb.core.query.changes.merges import Clause, RowMerge
 from phantomdb.core.query.changes.programs import ChangeProgram, over_row
-from phantomdb.core.query.planning.rewrite import columns_of, outputs, references, substitute, transform, walk
 from phantomdb.core.tables.reach import reach_of
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.tables.statement import require_changeable

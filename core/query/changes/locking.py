@@ -23,7 +23,7 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import LockNotAvailable
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.tables.rows import RowTransaction, cover_validated
 from phantomdb.core.values import BIGINT

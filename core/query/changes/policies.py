@@ -9,7 +9,7 @@ from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import SUBQUERY, facts
-from phantomdb.core.query.planning.rewrite import transform
+from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import BOOL
 
 Row = Sequence[Any]

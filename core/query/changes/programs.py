@@ -26,7 +26,7 @@ from phantomdb.core._ext.rows.row_expressions import (
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.query.planning.rewrite import references, substitute
+from phantomdb.core.plans.rewrite import references, substitute
 from phantomdb.core.query.result import Result
 from phantomdb.core.tables.rows import DEFAULT
 

@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 
 from phantomdb.core.errors.statements import CardinalityViolation
 from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.rewrite import transform, walk
+from phantomdb.core.plans.rewrite import transform, walk
 from phantomdb.core.query.result import Result
 
 Row = tuple[Any, ...]

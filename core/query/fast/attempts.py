@@ -16,7 +16,7 @@ from phantomdb.core._ext.rows.session_fields import AttemptFields
 from phantomdb.core.functions.registry import Volatility, volatility_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ELSEWHERE, ROUTINE, VOLATILE, facts
-from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values.time_zones import zone_named
 
 if TYPE_CHECKING:

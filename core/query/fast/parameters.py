@@ -15,7 +15,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.facts import PARAMETER, facts
-from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type, array, class_of
 from phantomdb.core.values.parameters import bound_value, own_value
 

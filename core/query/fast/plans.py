@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast import queries
-from phantomdb.core.query.planning.rewrite import walk
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog

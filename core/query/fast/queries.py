@@ -13,10 +13,10 @@ from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core._ext.rows.statement_runs import QueryRun
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, ROUTINE, VOLATILE, facts
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.attempts import Attempt, QueryAttempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.statements import FastStatement, Parameters
-from phantomdb.core.query.planning.rewrite import walk
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQuery

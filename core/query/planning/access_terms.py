@@ -28,7 +28,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
-from phantomdb.core.query.planning.rewrite import substitute
+from phantomdb.core.plans.rewrite import substitute
 from phantomdb.core.values import ANY, INTERVAL, JSON, JSON_NULL, TEXT, Kind, Type
 
 MIRRORED = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}

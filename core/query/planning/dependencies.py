@@ -26,6 +26,7 @@ from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.functions import registry
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression, is_immutable_cast
+from phantomdb.core.plans.rewrite import columns_of, substitute, walk
 from phantomdb.core.query.planning.links import (
     Read,
     Stored,
@@ -37,7 +38,6 @@ from phantomdb.core.query.planning.links import (
     linked_values,
 )
 from phantomdb.core.query.planning.optimizer import conjunction, conjuncts, push_conditions
-from phantomdb.core.query.planning.rewrite import columns_of, substitute, walk
 from phantomdb.core.values import Type, Value
 
 _OF_THE_TIME = frozenset({"now", "current_timestamp", "current_date", "current_time", "localtimestamp", "localtime",

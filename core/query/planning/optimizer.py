@@ -19,7 +19,7 @@ from phantomdb.core.functions import registry
 from phantomdb.core.plans import facts as traits
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
-from phantomdb.core.query.planning.rewrite import along, outputs, substitute, transform, walk, with_operands, with_parts
+from phantomdb.core.plans.rewrite import along, outputs, substitute, transform, walk, with_operands, with_parts
 from phantomdb.core.values import BOOL
 
 Conditions = list[plan.Expression]

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.plans.rewrite import walk
 
 Route = list[tuple[int, int]]        # for each column of PARTITION BY HASH: the index of its parameter, and its Kind
 

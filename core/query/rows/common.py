@@ -12,7 +12,7 @@ from phantomdb.core._ext.rows.row_collectors import CommonRows, CommonScanRows
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import VOLATILE, WRITES, facts
-from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preparer
 from phantomdb.core.values.ordering import compared_by
 

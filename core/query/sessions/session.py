@@ -33,9 +33,9 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import WRITES, facts
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.prepared import PreparedQueries
-from phantomdb.core.query.planning.rewrite import walk
 from phantomdb.core.query.sessions.routines import SessionRoutines, SettingsOnDemand
 from phantomdb.core.query.sessions.services import SessionLocks, SessionSequences
 from phantomdb.core.query.sessions.state import Cursor, OpenDatabase, SessionSettings, SessionState

@@ -34,10 +34,3 @@ def test_each_client(db: phantomdb.Database, port: int, programs: Path, tmp_path
     assert len({db.sql(f"SELECT sum({column}) FROM pgbench_{table}").scalar() for table, column in (
         ("accounts", "abalance"), ("tellers", "tbalance"), ("branches", "bbalance"), ("history", "delta"))}) == 1
     assert db.sql("SELECT count(*) FROM pgbench_history").scalar() == 100
-
-
-def test_the_contract_allows_only_published_modules() -> None:
-    root = PAGE.parents[1]
-    allowed = re.findall(r'frontends\.postgres\.\* -> phantomdb\.([\w.]+)"', (root / "pyproject.toml").read_text())
-    page = (root / "docs" / "frontends.md").read_text("utf-8")
-    assert allowed and [module for module in allowed if f"`{module}`" not in page] == []

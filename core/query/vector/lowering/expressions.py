@@ -38,7 +38,7 @@ from phantomdb.core.plans.plan import (
     SubqueryKind,
     WindowCall,
 )
-from phantomdb.core.query.planning.rewrite import along, chain, walk
+from phantomdb.core.plans.rewrite import along, chain, walk
 from phantomdb.core.query.vector.functions import asks_context
 from phantomdb.core.query.vector.lowering.literals import literal, parameter_type_name, parameter_value
 from phantomdb.core.query.vector.lowering.scales import native_product, require_exact

@@ -24,7 +24,7 @@ from phantomdb.core.plans.plan import (
     Parameter,
     WindowCall,
 )
-from phantomdb.core.query.planning.rewrite import walk
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.vector.lowering.literals import digits_of
 from phantomdb.core.values import NUMERIC, Kind, Type, Value
 
