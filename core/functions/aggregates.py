@@ -197,13 +197,10 @@ def _finite_form(name: str, type_name: str) -> DuckForm:
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         total = f"{name}({DISTINCT}{arguments[0]}{ORDER}){TAIL}"
         was_infinite = f"(TRUE/*for FALSE*/ AND bool_or(isinf({arguments[0]})){TAIL})"       # vector/narrowing.py
-
-        def check(names: Sequence[str]) -> str:
-            value, infinite = names
-            return (f"CASE WHEN isinf(CAST({value} AS {type_name})) AND NOT {infinite} THEN "
-                    "error('phantomdb[numeric_value_out_of_range] value out of range: overflow') "
-                    f"ELSE CAST({value} AS {type_name}) END")
-        return once([total, was_infinite], check)
+        # DuckDB computes equal aggregates once. once() would add half a millisecond to its planning.
+        return (f"CASE WHEN isinf(CAST({total} AS {type_name})) AND NOT {was_infinite} THEN "
+                "error('phantomdb[numeric_value_out_of_range] value out of range: overflow') "
+                f"ELSE CAST({total} AS {type_name}) END")
     return form
 
 

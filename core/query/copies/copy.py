@@ -1,7 +1,7 @@
 """One copy of one table: a database of its own that DuckDB has attached, in a file or in memory.
 
     fill            all rows of a snapshot
-    bring_forward   DELETE the changed rows, INSERT those that still exist; then it stands at the later timestamp
+    bring_forward   applies the changed rows (writes.py); then it stands at the later timestamp
     save            DuckDB's checkpoint, then the description
 
 A copy has no log, since it can be made again. After any failure it is discarded.
@@ -16,8 +16,9 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from phantomdb.core.query.copies import writes
 from phantomdb.core.query.copies.columns import (
-    IDENTITY,
+    ROW_GROUP,
     ColumnKey,
     ColumnReader,
     CopiedColumn,
@@ -35,7 +36,8 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
 
 STEP_KEYS = 50_000                   # changed rows that are in memory at a time
-LISTED_KEYS = 500                    # up to so many stand in the text of a DELETE, where all threads search for them
+
+Records = Sequence[bytes | None]     # one for each key; None: there is no such row
 
 
 class LookupColumn(Struct):
@@ -56,13 +58,12 @@ class ColumnCopy:
     def __init__(self, description: Description, path: str | None, folder: CopyFolder | None) -> None:
         """`path`: of its file; None: it is in memory. `folder`: where it outlives the process, if it does."""
         (self.name, self.table, self.primary_key, self.secret, self.timestamp, self.row_count, self.dead_count,
-         self.columns) = description
+         self.version, self.columns) = description
         self.path, self.folder = path, folder
         self.alias = f"copy_{self.name.replace('-', '_')}"
         self.relation = f"{self.alias}.{self.alias}"         # a file of another copy has no such table
         self.lock = threading.Lock()
         self.row_bytes = 0.0                                 # an estimate, for a copy in memory
-        self.version = 0                                     # grows when its rows change
         self.saved_timestamp: int | None = None              # of its description; None: the file has none
         self.is_attached = self.is_discarded = False
         self.readers: set[object] = set()                    # of running statements
@@ -89,7 +90,7 @@ class ColumnCopy:
             connection.execute(f"ATTACH ':memory:' AS {self.alias}")
         else:
             path = self.path.replace("'", "''")
-            mode = "RECOVERY_MODE no_wal_writes" if self.is_writable else "READ_ONLY"
+            mode = f"RECOVERY_MODE no_wal_writes, ROW_GROUP_SIZE {ROW_GROUP}" if self.is_writable else "READ_ONLY"
             connection.execute(f"ATTACH '{path}' AS {self.alias} (TYPE duckdb, {mode})")
         self.is_attached = True
 
@@ -122,10 +123,11 @@ class ColumnCopy:
         rows = connection.put(0, Stream(reader.schema(), self.row_count, batches))
         connection.execute(f"CREATE TABLE {self.relation} AS SELECT * FROM {rows}")
 
-    def bring_forward(self, connection: DuckConnection, layout: TableLayout, snapshot: Snapshot, keys: Sequence[bytes]
-                      ) -> None:
-        """`keys`: all that changed up to the snapshot. Columns that the table has lost, or that a new value does not
-        fit, leave the copy."""
+    def bring_forward(self, connection: DuckConnection, layout: TableLayout, snapshot: Snapshot, keys: Sequence[bytes],
+                      held: Callable[[Sequence[bytes]], Records | None]) -> None:
+        """`keys`: all that changed up to the snapshot. `held` gives the records that the copy has for some of them, or
+        None if they are not known. Columns that the table has lost, or that a new value does not fit, leave the copy.
+        """
         if self.saved_timestamp is not None and self.folder is not None:
             self.folder.withdraw(self.name)
             self.saved_timestamp = None
@@ -133,33 +135,45 @@ class ColumnCopy:
         self.columns = {key: column for key, column in self.columns.items() if is_current(layout.table, key)}
         for start in range(0, len(keys), STEP_KEYS):
             step = keys[start:start + STEP_KEYS]
-            rows = self._fitting(layout, step, snapshot.multi_get(step))
-            deleted = self._delete(connection, rows if rows.num_rows == len(step) else
-                                   identities(layout, step, self.secret))
-            if rows.num_rows:
-                connection.execute(f"INSERT INTO {self.relation} BY NAME SELECT * FROM {connection.put(0, rows)}")
-            self.row_count += rows.num_rows - deleted
-            self.dead_count += deleted
+            self._apply(connection, layout, step, held(step), snapshot.multi_get(step))
         self.timestamp = snapshot.timestamp
 
-    def _fitting(self, layout: TableLayout, keys: Sequence[bytes], records: Sequence[bytes | None]) -> pa.Table:
+    def _apply(self, connection: DuckConnection, layout: TableLayout, keys: Sequence[bytes], old: Records | None,
+               new: Records) -> None:
+        present = keys if old is None else [key for key, record in zip(keys, old, strict=True) if record is not None]
+        if old is not None and self._update(connection, layout, keys, old, new):
+            new = [after if before is None else None for before, after in zip(old, new, strict=True)]
+        elif present:
+            deleted = writes.delete(connection, self.relation, identities(layout, present, self.secret))
+            self.row_count -= deleted
+            self.dead_count += deleted
+        if any(record is not None for record in new):
+            rows = self._fitting(layout, keys, new)
+            writes.insert(connection, self.relation, rows)
+            self.row_count += rows.num_rows
+
+    def _update(self, connection: DuckConnection, layout: TableLayout, keys: Sequence[bytes], old: Records, new: Records
+                ) -> bool:
+        """Changes the rows that the copy has in their places. False: they must be deleted."""
+        kept = [None if before is None else after for before, after in zip(old, new, strict=True)]
+        if not old.count(None) == kept.count(None) < len(keys):          # some are gone, or all are new
+            return False
+        reader = ColumnReader(layout, self.columns, self.secret)
+        try:
+            rows = reader.table(keys, kept)
+            names = writes.updated_columns(reader.table(keys, old), rows, self.row_count)
+        except Unfit:
+            return False
+        if names and writes.update(connection, self.relation, rows, names) != rows.num_rows:
+            raise LookupError("the copy lacks rows of its table")
+        return names is not None
+
+    def _fitting(self, layout: TableLayout, keys: Sequence[bytes], records: Records) -> pa.Table:
         while True:
             try:
                 return ColumnReader(layout, self.columns, self.secret).table(keys, records)
             except Unfit as unfit:
                 self.columns = {key: column for key, column in self.columns.items() if key != unfit.key}
-
-    def _delete(self, connection: DuckConnection, rows: pa.Table) -> int:
-        highs, lows = (rows.column(name) for name in IDENTITY)
-        distinct = highs.unique()
-        tests = [f"low IN ({', '.join(map(str, lows.to_pylist()))})"] if rows.num_rows <= LISTED_KEYS else []
-        if len(distinct) == 1:                               # short keys; a join on one integer is much faster
-            tests = tests or [f"low IN (SELECT low FROM {connection.put(0, rows.select(IDENTITY))})"]
-            tests.append(f"high = {distinct[0].as_py()}")
-        else:
-            tests.append(f"EXISTS (SELECT 1 FROM {connection.put(0, rows.select(IDENTITY))} AS gone "
-                         "WHERE gone.low = kept.low AND gone.high = kept.high)")
-        return connection.count(f"DELETE FROM {self.relation} AS kept WHERE {' AND '.join(tests)}")
 
     def checkpoint(self, connection: DuckConnection) -> None:
         connection.execute(f"CHECKPOINT {self.alias}")
@@ -168,7 +182,7 @@ class ColumnCopy:
         """Call it when the file is on disk, and so are the commits in it."""
         assert self.folder is not None
         self.folder.describe(Description(self.name, self.table, self.primary_key, self.secret, self.timestamp,
-                                         self.row_count, self.dead_count, self.columns))
+                                         self.row_count, self.dead_count, self.version, self.columns))
         self.saved_timestamp = self.timestamp
 
     def columns_for(self, layout: TableLayout, keys: Sequence[ColumnKey]) -> dict[ColumnKey, CopiedColumn] | None:

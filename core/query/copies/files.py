@@ -37,6 +37,7 @@ class Description(NamedTuple):
     timestamp: int
     row_count: int
     dead_count: int                  # rows that were deleted from it, and may still take space
+    version: int                     # grows when its rows change; 0: they are as they were filled in
     columns: dict[ColumnKey, CopiedColumn]
 
 

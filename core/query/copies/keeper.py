@@ -13,6 +13,7 @@ import os
 import threading
 import time
 from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
@@ -20,11 +21,11 @@ from msgspec import Struct, field
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import PhantomError, SnapshotTooOld
 from phantomdb.core.query.copies import files
 from phantomdb.core.query.copies.changes import ChangedKeys
 from phantomdb.core.query.copies.columns import ColumnKey, key_of
-from phantomdb.core.query.copies.copy import ColumnCopy
+from phantomdb.core.query.copies.copy import ColumnCopy, Records
 
 if TYPE_CHECKING:
     from phantomdb.core.plans.plan import Source
@@ -212,7 +213,16 @@ class ColumnCopies:
                 self.discard(copy)
                 return
             copy.attach(connection)
-            copy.bring_forward(connection, tables.layouts.of(table), snapshot, keys)
+            copy.bring_forward(connection, tables.layouts.of(table), snapshot, keys, partial(self._held, copy, table))
+
+    def _held(self, copy: ColumnCopy, table: Table, keys: Sequence[bytes]) -> Records | None:
+        """The records of these keys at the copy's moment; None: they are gone, or were of another definition."""
+        try:
+            with self._rows.snapshot_at(copy.timestamp) as snapshot:
+                is_same = self._engine.tables.catalogs.as_of(copy.timestamp).get(copy.table) == table
+                return snapshot.multi_get(keys) if is_same else None
+        except SnapshotTooOld:
+            return None
 
     def _save(self, copy: ColumnCopy, connection: DuckConnection) -> None:
         copy.checkpoint(connection)

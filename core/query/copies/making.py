@@ -75,7 +75,7 @@ class Making:
         each, name = row_bytes(keys, figures, stored_bytes), files.new_name(self.table)
         path, folder = places.choose(name, each * self._expected_rows)
         copy = ColumnCopy(files.Description(name, self.table, table.primary_key, os.urandom(16), self.timestamp, 0, 0,
-                                            columns), path, folder)
+                                            0, columns), path, folder)
         copy.row_bytes = each
         self._began, self.copy = time.monotonic(), copy
         self._fill(copy, connection, engine.tables.layouts.of(table), snapshot, lambda: places.check(copy))

@@ -67,7 +67,7 @@ class CopyReading:
             except Unfit:
                 return None
             hidden = identities(layout, [*replaced, *expired], copy.secret)
-        return StoredTable(copy.relation, tuple([columns[key].name for key in keys]), copy.row_count, copy.version,
+        return StoredTable(copy.relation, tuple([columns[key].name for key in keys]), copy.row_count, copy.version > 0,
                            hidden, added)
 
     def missed(self, rows: RowTransaction, layout: TableLayout, sources: Sequence[plan.Source]) -> bool:

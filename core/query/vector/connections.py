@@ -21,7 +21,7 @@ from msgspec import Struct
 from phantomdb.core.plans.plan import Expression, Scan, VirtualTable
 from phantomdb.core.query.vector import values as vector_values
 from phantomdb.core.query.vector.functions import VectorFunctions
-from phantomdb.core.query.vector.lowering.plans import InputTable
+from phantomdb.core.query.vector.lowering.plans import InputTable, Lowered
 
 if TYPE_CHECKING:
     import duckdb
@@ -43,12 +43,12 @@ class Stream(Struct, frozen=True):
 
 class StoredTable(Struct, frozen=True):
     """Some columns of a copy (core/query/copies). `hidden`: the identities (high, low) of rows that do not count;
-    `added`: further rows, with the same names of columns. `version` differs whenever the stored rows do."""
+    `added`: further rows, with the same names of columns."""
 
     relation: str
     columns: tuple[str, ...]
     row_count: int
-    version: int
+    has_changed: bool                    # since the copy was filled
     hidden: pa.Table | None = None
     added: pa.Table | None = None
 
@@ -173,9 +173,10 @@ class DuckConnection:
         self._is_in_transaction = False
         self._most_slots = 0
 
-    def bind(self, tables: Sequence[InputTable], provider: TableProvider, check: Callable[[], None], *,
-             may_be_stored: bool = True) -> None:
+    def bind(self, lowered: Lowered, provider: TableProvider, check: Callable[[], None], *, may_be_stored: bool = True
+             ) -> None:
         """Puts the tables of a statement into the slots. Raises what `provider` and `check` raise."""
+        tables = lowered.tables
         self._most_slots = 3 * len(tables)                   # a stored table may have hidden and added rows
         provider.begin(self if may_be_stored else None, tables)
         for position, table in enumerate(tables):
@@ -183,16 +184,19 @@ class DuckConnection:
             names = [f"c{column.id}" for column in table.columns] or ["x"]
             data = _computed_rows(table) if table.node is None else provider.scan(table.node, table.conditions)
             if isinstance(data, StoredTable):
-                self._common.append(f"{table.name}({', '.join(names)}) AS NOT MATERIALIZED "
-                                    f"({self._select(data, len(tables) + 2 * len(self.stored))})")
+                select = self._select(data, len(tables) + 2 * len(self.stored), lowered.takes_top_rows)
+                self._common.append(f"{table.name}({', '.join(names)}) AS NOT MATERIALIZED ({select})")
                 self.stored[position] = data
             else:
                 self.put(position, _named(data, names), check)
 
-    def _select(self, table: StoredTable, free_slot: int) -> str:
+    def _select(self, table: StoredTable, free_slot: int, takes_top_rows: bool) -> str:
         select = f"SELECT {', '.join(table.columns) or 'TRUE'} FROM "
         if table.hidden is None:
-            return select + table.relation
+            # For ORDER BY with LIMIT, DuckDB skips row groups by extremes that deleted and replaced values have left in
+            # its statistics, and so misses rows. Below any filter it only reads the most promising groups first.
+            keeps_groups = " WHERE low IS NOT DISTINCT FROM low" if takes_top_rows and table.has_changed else ""
+            return select + table.relation + keeps_groups
         # OFFSET keeps conditions above the join: they must not fail for a row that is hidden.
         hidden = self.put(free_slot, table.hidden)
         text = f"({select}{table.relation} ANTI JOIN {hidden} USING (high, low) OFFSET 0)"
@@ -229,16 +233,16 @@ class DuckConnection:
             self.execute("BEGIN")
         self.execute(f"SELECT 1 FROM {relation} LIMIT 0")    # a transaction begins in each database at its first use
 
-    def execute(self, sql: str) -> list[tuple[Any, ...]]:
+    def execute(self, sql: str, parameters: Sequence[Any] = ()) -> list[tuple[Any, ...]]:
         """Runs a text of our own. Errors are DuckDB's, or those of a stream."""
         try:
-            return self.cursor.execute(sql).fetchall()
+            return self.cursor.execute(sql, parameters or None).fetchall()
         except Exception as error:       # noqa: BLE001 - DuckDB passes on only the text of a stream's error
             raise (self.failure() or error) from None
 
-    def count(self, sql: str) -> int:
+    def count(self, sql: str, parameters: Sequence[Any] = ()) -> int:
         """Runs a change, and returns the number of its rows."""
-        return int(self.execute(sql)[0][0])
+        return int(self.execute(sql, parameters)[0][0])
 
     def run(self, sql: str, parameters: Sequence[Any], *, is_streamed: bool) -> pa.RecordBatchReader:
         """Runs a text over the slots, giving Arrow batches; streamed: as they are computed."""
@@ -268,9 +272,9 @@ class DuckConnection:
                 self.cursor.execute(f"DEALLOCATE {name}").fetchall()
 
     def _key(self, sql: str) -> Any:
-        """A prepared text is valid for tables with these columns and roughly the sizes for which it was planned. Its
-        plan relies on the statistics of stored tables."""
-        return sql, *(table.version for table in self.stored.values()), *(
+        """A prepared text is valid for tables with these columns and roughly the sizes for which it was planned.
+        DuckDB plans one that reads stored tables anew by itself."""
+        return sql, *(
             (slot._data.schema, (slot.rows() or 0).bit_length() // 2) for slot in self.slots if slot._data is not None)
 
     def _submit(self, sql: str, parameters: list[Any] | None, batch_rows: int = BATCH_ROWS) -> pa.RecordBatchReader:

@@ -162,7 +162,7 @@ class VectorExecutor:
             watch.functions = functions = connection.functions.statement(context.current())
             lowered = self._lowered(query, parameters, functions)
             result.open_scales = lowered.open_scales
-            connection.bind(lowered.tables, provider, watch.cancellation.check, may_be_stored=may_be_stored)
+            connection.bind(lowered, provider, watch.cancellation.check, may_be_stored=may_be_stored)
             self._watchdog.add(watch)
             watch.cancellation.check()
             if self._is_closed:                              # closed since the connection was taken

@@ -28,7 +28,7 @@ from phantomdb.plugin.errors import (
     WindowingError,
     WrongObjectType,
 )
-from phantomdb.plugin.plans import FunctionKind, is_untyped, plan, references
+from phantomdb.plugin.plans import VOLATILE, FunctionKind, facts, is_untyped, plan, references
 from phantomdb.plugin.postgres import EXTENSION_OF
 from phantomdb.plugin.values import INT, TEXT, TIMESTAMPTZ, Kind
 
@@ -133,7 +133,7 @@ def _aggregate(binder: BaseExpressionBinder, name: str, arguments: list[Node], b
     keys = [inner.sort_key(item) for item in body.get("agg_order", ())]
     values = [RowBinder(inner).aggregated(name, argument, bool(body.get("agg_distinct"))) for argument in arguments]
     condition = binder.within(c.ARGUMENT).condition(body["agg_filter"]) if "agg_filter" in body else None
-    if condition is not None:
+    if condition is not None and not facts(condition).traits & VOLATILE:     # asked twice, it might answer otherwise
         values = [_where(condition, value) for value in values]
         keys = [replace(key, expression=_where(condition, key.expression)) for key in keys]
     if body.get("agg_distinct") and any(key.expression not in values for key in keys):

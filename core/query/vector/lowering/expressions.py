@@ -120,6 +120,7 @@ class ExpressionPrinter(Struct):
     select: SelectPrinter
     select_row: RowPrinter
     select_items: ItemPrinter
+    new_name: Callable[[], str]
     used_parameters: dict[int, int] = field(default_factory=dict)     # index in the plan -> number in the text
     values: list[Any] = field(default_factory=list)                   # of those numbers, for DuckDB
     definitions: dict[int, Expression] = field(default_factory=dict)  # of computed columns, by id
@@ -407,10 +408,18 @@ class ExpressionPrinter(Struct):
         return ", ".join(f"{self.sort_key(key.expression)} {'DESC' if key.is_descending else 'ASC'} "
                          f"NULLS {'FIRST' if key.nulls_first else 'LAST'}" for key in keys)
 
-    def aggregate(self, call: AggregateCall, over: str = "", ignore_nulls: bool = False) -> str:
-        """`over`: the text of OVER (...), where there is one."""
-        tail = [f"FILTER (WHERE {self.print(call.condition)})"] if call.condition is not None else []
-        arguments = [self.print(argument) for argument in call.arguments]
+    def aggregate(self, call: AggregateCall, volatile: list[str], over: str = "", ignore_nulls: bool = False) -> str:
+        """`volatile` gets items that the caller adds to the input, since a form may name an argument several times.
+        `over`: the text of OVER (...), where there is one."""
+        def once(expression: Expression) -> str:
+            if not self.is_volatile(expression) or (call.is_distinct and call.order_by):    # both need the same text
+                return self.print(expression)
+            name = self.new_name()
+            volatile.append(f"{self.print(expression)} AS {name}")
+            return name
+
+        tail = [f"FILTER (WHERE {once(call.condition)})"] if call.condition is not None else []
+        arguments = [once(argument) for argument in call.arguments]
         if call.is_distinct and any(_has_sort_key(argument.type) for argument in call.arguments):
             if call.name != "count":
                 raise FeatureNotSupported(f"{call.name}(DISTINCT ...) of documents")
@@ -424,7 +433,7 @@ class ExpressionPrinter(Struct):
             order_by=f"ORDER BY {self.order(keys)}" if keys else "",
             tail=" ".join([*tail, over] if over else tail), ignore_nulls=ignore_nulls)
 
-    def window(self, call: WindowCall) -> str:
+    def window(self, call: WindowCall, volatile: list[str]) -> str:
         parts = []
         if call.partition_by:
             parts.append(f"PARTITION BY {', '.join(map(self.sort_key, call.partition_by))}")
@@ -432,7 +441,7 @@ class ExpressionPrinter(Struct):
             parts.append(f"ORDER BY {self.order(call.order_by)}")
         if call.frame is not None:
             parts.append(self.frame(call.frame))
-        return self.aggregate(call.call, f"OVER ({' '.join(parts)})", call.ignore_nulls)
+        return self.aggregate(call.call, volatile, f"OVER ({' '.join(parts)})", call.ignore_nulls)
 
     def frame(self, frame: Frame) -> str:
         start, stop = self._bound(frame.start, frame.start_offset), self._bound(frame.stop, frame.stop_offset)

@@ -89,6 +89,7 @@ class Lowered(Struct, frozen=True):
     parameters: tuple[Any, ...]          # for $1, $2, ...
     open_scales: frozenset[int]          # numeric columns whose scale is known only from their values
     is_linear: bool                      # one scan and only cheap functions: the time follows from the row count
+    takes_top_rows: bool                 # somewhere it has ORDER BY with LIMIT or OFFSET, over rows that are no groups
 
 
 def lower(query: Query, environment: Environment) -> Lowered:
@@ -101,7 +102,7 @@ def lower(query: Query, environment: Environment) -> Lowered:
         scales = frozenset(position for position, column in enumerate(query.columns) if is_free(column.type)
                            and scale_of(column, definitions, environment.parameters) is None)
         is_linear = len(printer.tables) == 1 and not (printer.makes_rows or environment.asks_context)
-        return Lowered(sql, tuple(printer.tables), values, scales, is_linear)
+        return Lowered(sql, tuple(printer.tables), values, scales, is_linear, printer.takes_top_rows)
     except RecursionError:
         raise StatementTooComplex from None
 
@@ -128,9 +129,11 @@ class _Printer(Struct, dict=True):
     names: int = 0                       # how many of x1, x2, ... are in use
     depth: int = 0
     makes_rows: bool = False             # the query produces rows beyond those it scans
+    takes_top_rows: bool = False
 
     def __post_init__(self) -> None:
-        self.expressions = ExpressionPrinter(self.environment, self.select, self.select_row, self.select_items)
+        self.expressions = ExpressionPrinter(self.environment, self.select, self.select_row, self.select_items,
+                                             self.new_name)
 
     def print(self, expression: Expression) -> str:
         return self.expressions.print(expression)
@@ -169,6 +172,7 @@ class _Printer(Struct, dict=True):
         limit, keys = "", ""
         if isinstance(node, Limit) and not node.with_ties:
             limit, node = self.limit(node), node.input
+            self.takes_top_rows |= _sorts_rows(node)
         if isinstance(node, Sort):
             keys, node = f" ORDER BY {self.expressions.order(node.keys)}" if node.keys else "", node.input
         terms: list[str] = []
@@ -287,9 +291,10 @@ class _Printer(Struct, dict=True):
                 name = f"any_value({name})" if node.sets is None else \
                     f"CASE WHEN GROUPING({key}) = 0 THEN any_value({name}) END"
             items.append(f"{name} AS c{item.column.id}")
+        volatile: list[str] = []
         for item in node.aggregates:
             assert isinstance(item.expression, AggregateCall)
-            items.append(f"{self.expressions.aggregate(item.expression)} AS c{item.column.id}")
+            items.append(f"{self.expressions.aggregate(item.expression, volatile)} AS c{item.column.id}")
         for column, positions in node.grouping:
             bits = [f"{2 ** power} * {f'GROUPING({keys[position]})' if position in used else 1}"
                     for power, position in enumerate(reversed(positions))]
@@ -304,14 +309,14 @@ class _Printer(Struct, dict=True):
             group = f" GROUP BY GROUPING SETS ({sets})"
         elif keys:
             group = f" GROUP BY {', '.join(keys)}"
-        return f"SELECT {self.items(items)}{source}{group}"
+        return f"SELECT {self.items(items)}{_with_added(source, volatile)}{group}"
 
     def window(self, node: Window) -> str:
-        items = []
+        items, volatile = [], list[str]()
         for item in node.items:
             assert isinstance(item.expression, WindowCall)
-            items.append(f", {self.expressions.window(item.expression)} AS c{item.column.id}")
-        return f"SELECT *{''.join(items)} FROM {self.relation(node.input)}"
+            items.append(f", {self.expressions.window(item.expression, volatile)} AS c{item.column.id}")
+        return f"SELECT *{''.join(items)}{_with_added(f' FROM {self.relation(node.input)}', volatile)}"
 
     def distinct(self, node: Distinct) -> str:
         items = self.items([f"c{column.id}" for column in node.columns])
@@ -546,3 +551,18 @@ def _list_of(resolved: Resolved, position: int, column: Column) -> Resolved:
     result = array(column.type)
     return Resolved(replace(overload, name=f"{overload.name}__column_{position}", kind=FunctionKind.SCALAR,
                             result=result, python=values, duckdb=None, columns=()), resolved.arguments, result)
+
+
+def _sorts_rows(node: Node) -> bool:
+    """Whether the node's order may come from sorting a table's own rows."""
+    while isinstance(node, Project | Filter):
+        node = node.input
+    is_sorted = isinstance(node, Sort)
+    while isinstance(node, Project | Filter | Sort):
+        node = node.input
+    return is_sorted and not isinstance(node, Aggregate)
+
+
+def _with_added(source: str, items: Sequence[str]) -> str:
+    """A FROM clause, which may be empty, with more columns."""
+    return f" FROM (SELECT {'*, ' if source else ''}{', '.join(items)}{source})" if items else source

@@ -85,7 +85,7 @@ def test_copies_that_do_not_pay_off_are_made_ever_more_rarely(db: phantomdb.Data
 @pytest.mark.parametrize("count", [1, 40])
 def test_a_copy_is_brought_forward(db: phantomdb.Database, key: str | None, count: int, monkeypatch: pytest.MonkeyPatch
                                    ) -> None:
-    monkeypatch.setattr("phantomdb.core.query.copies.copy.LISTED_KEYS", 41)      # the second step has 3 or 42 keys
+    monkeypatch.setattr("phantomdb.core.query.copies.writes.LISTED_KEYS", 20)
     db.sql(f"CREATE TABLE k AS SELECT {key or 'i'} AS id, i, 1 AS a FROM generate_series(1, 100) AS g(i)")
     if key is not None:
         db.sql("ALTER TABLE k ADD PRIMARY KEY (id)")
@@ -115,6 +115,11 @@ def test_a_prepared_text_does_not_rely_on_old_statistics(db: phantomdb.Database)
         assert ask(db, text, sql) == [(0,)]
     db.sql("INSERT INTO t VALUES (0, 9, ''), (-1, NULL, '')")
     assert [ask(db, text, sql) for _ in range(4)] == [[(2,)]] * 4
+    text = "SELECT a, count(*) FROM t WHERE id > 0 GROUP BY a ORDER BY a"
+    for _ in range(4):
+        assert ask(db, text, sql) == [(1, ROWS)]
+    db.sql("UPDATE t SET a = 100000 WHERE id = 1")
+    assert ask(db, text, sql) == [(1, ROWS - 1), (100_000, 1)]
 
 
 def test_extremes_do_not_come_from_deleted_rows(db: phantomdb.Database) -> None:
@@ -125,6 +130,15 @@ def test_extremes_do_not_come_from_deleted_rows(db: phantomdb.Database) -> None:
     for _ in range(2):
         assert by_copy(db, text) == [(ROWS - 2, 2, ROWS - 1)]
         db.queries.copies.tend(saves=True)
+
+
+def test_extremes_do_not_come_from_replaced_values(db: phantomdb.Database) -> None:
+    text = "SELECT count(a), min(a), max(a) FROM t"
+    for value, answer in (("9", (ROWS, 1, 9)), ("-9", (ROWS, -9, 1)), ("NULL", (ROWS - 1, 1, 1)), ("1", (ROWS, 1, 1))):
+        db.sql(f"UPDATE t SET a = {value} WHERE id = 7")
+        for _ in range(2):
+            assert by_copy(db, text) == [answer]
+            db.queries.copies.tend(saves=True)
 
 
 def test_own_writes_and_older_snapshots_are_read_beside_the_copy(db: phantomdb.Database) -> None:
@@ -230,6 +244,16 @@ def test_values_that_a_column_cannot_hold(db: phantomdb.Database) -> None:
     assert by_copy(db, "SELECT max(d) FROM n") == [(datetime.date(2020, 1, 2),)]
 
 
+@pytest.mark.parametrize("aggregate", ["sum({}::float8)", "avg({})", "sum({}::float8) OVER ()",
+                                       "sum(id::float8) FILTER (WHERE {} > 0)"])
+@pytest.mark.parametrize("executor", ["row", "vector"])
+def test_an_aggregate_computes_its_argument_once(db: phantomdb.Database, aggregate: str, executor: str) -> None:
+    db.sql("CREATE SEQUENCE n")
+    text = "SELECT " + aggregate.format("nextval('n')") + " FROM t"
+    assert ask(db, text, session_of(db, executor))[0][0] in ((ROWS + 1) / 2, (ROWS + 1) / 2 * ROWS)
+    assert db.sql("SELECT nextval('n')").fetchall() == [(ROWS + 1,)]
+
+
 def test_products_that_need_more_than_64_bits(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE m (id int PRIMARY KEY, p numeric(15,2), r numeric(15,2)); INSERT INTO m VALUES (1, 1.5, 2)")
     text, sql, large = "SELECT sum(p * r * r), max(p * r + 0.00001), '19/*for 15*/' FROM m", session_of(db), 10 ** 12
@@ -323,7 +347,7 @@ def test_upkeep_applies_many_changes_and_renews_a_worn_copy(db: phantomdb.Databa
     monkeypatch.setattr(changes, "KEPT_CHANGES", 10)
     copy = db.queries.copies.all()[0]
     for rounds in (1, 2):
-        db.sql("UPDATE t SET a = a + 1 WHERE id <= 1000")
+        db.sql("UPDATE t SET a = a + 1, s = s || 'x' WHERE id <= 1000")
         tend(db)
         assert copy.version == rounds and made(db) == rounds
     assert by_copy(db) == [(ROWS, ROWS + 2000)] and db.queries.copies.all()[0].dead_count == 0

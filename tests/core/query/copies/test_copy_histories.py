@@ -16,7 +16,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import PhantomError, RetryableConflict, SnapshotTooOld
 from phantomdb.core.files.loading import load
-from phantomdb.core.query.copies import changes, copy, files, keeper, lookups, making
+from phantomdb.core.query.copies import changes, copy, files, keeper, lookups, making, writes
 from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.rows import lookups as row_lookups
 from phantomdb.core.query.vector.connections import DuckConnection
@@ -30,7 +30,9 @@ START = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
 TABLE = "CREATE TABLE h (id int, tag text, a int, x numeric, at timestamptz{})"
 PRIMARY_KEYS = (", PRIMARY KEY (id)", ", PRIMARY KEY (tag, id)", "")
 QUERIES = ("SELECT * FROM h", "SELECT count(*) FROM h", "SELECT a % 3, count(*), sum(x) FROM h GROUP BY 1",
-           "SELECT l.id, r.a FROM h l JOIN h r ON l.a = r.id", "SELECT id, a FROM h WHERE a > 40")
+           "SELECT l.id, r.a FROM h l JOIN h r ON l.a = r.id", "SELECT id, a FROM h WHERE a > 40",
+           "SELECT min(a), max(a), count(a), max(at) FROM h", "SELECT a FROM h ORDER BY a DESC LIMIT 3",
+           "SELECT id FROM h WHERE a IS NULL")
 LOOKUPS = ("SELECT * FROM h WHERE a = {n}", "SELECT id FROM h WHERE a = 1 AND id <> {n}",
            "SELECT id FROM h WHERE a >= {n}", "SELECT id, a FROM h WHERE tag = repeat('t', {n} % 30) AND a < 100")
 DEFINITIONS = ("TRUNCATE h", "ALTER TABLE h ADD COLUMN more int DEFAULT {n}", "ALTER TABLE h DROP COLUMN more",
@@ -88,6 +90,8 @@ class History:
         self.attempt(self.random.choice([
             f"UPDATE h SET a = {self.random.choice([key, count, 'NULL'])} {where}", f"DELETE FROM h WHERE id = {key}",
             f"UPDATE h SET id = id + {KEYS} WHERE id = {key}", f"UPDATE h SET at = '{self.now}' {where}",
+            f"UPDATE h SET x = x + 1, a = a + {self.random.randrange(2)} WHERE id = {key}",
+            f"UPDATE h SET tag = tag || 'u' WHERE id = {key}",
             f"INSERT INTO h (id, tag, a, x, at) VALUES ({values}) ON CONFLICT DO NOTHING"]))
 
     def control(self) -> None:
@@ -168,7 +172,7 @@ def checked_history(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     for owner, name, value in ((keeper, "FEW_CHANGES", 100), (keeper, "PENDING_CHANGES", 30), (copy, "STEP_KEYS", 25),
                                (keeper, "UNUSED_CHANGES", -70), (changes, "KEPT_CHANGES", 20), (load, "FEW_ROWS", 0),
                                (making, "SMALL_BYTES", seed % 2 << 20), (files, "RESERVE_BYTES", 0),
-                               (copy, "LISTED_KEYS", 12), (lookups, "MOST_CHANGED", 20),
+                               (writes, "LISTED_KEYS", 12), (lookups, "MOST_CHANGED", 20),
                                (row_lookups, "FEWEST_ROWS", 0), (row_lookups, "START_COST", 0),
                                (row_lookups, "MATCH_COST", 1)):
         monkeypatch.setattr(owner, name, value)
@@ -184,11 +188,12 @@ def checked_history(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
         ways["lookup"] += (keys := row_keys(*arguments)) is not None
         return keys
 
-    def failing(connection: DuckConnection, text: str) -> Any:
+    def failing(connection: DuckConnection, text: str, *parameters: Any) -> Any:
+        ways[text.split(maxsplit=1)[0]] += 1
         history.steps_to_failure -= text != "ROLLBACK"
         if history.steps_to_failure == 0 and text != "ROLLBACK":
             raise Crash
-        return execute(connection, text)
+        return execute(connection, text, *parameters)
 
     monkeypatch.setattr(CopyReading, "scan", counted)
     monkeypatch.setattr(lookups, "row_keys", looked_up)
@@ -206,6 +211,7 @@ def test_any_history_gives_the_answers_of_the_row_executor(seed: int, tmp_path: 
                                                            ) -> None:
     ways = checked_history(seed, tmp_path, monkeypatch)
     assert ways["copy"] > 30
+    assert (ways["UPDATE"] and ways["DELETE"]) or seed >= 6
     assert ways["lookup"] or seed >= 6                       # a history in which rows expire from the start has none
 
 
@@ -214,6 +220,42 @@ def test_any_history_gives_the_answers_of_the_row_executor(seed: int, tmp_path: 
 def test_the_same_for_a_spread_table(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     spread_everything(monkeypatch)
     assert checked_history(seed, tmp_path, monkeypatch)["copy"] > 30
+
+
+BY_STATISTICS = ("SELECT {0} FROM g ORDER BY 1 LIMIT 1", "SELECT {0} FROM g ORDER BY 1 DESC NULLS LAST LIMIT 2",
+                 "SELECT {0} FROM g ORDER BY 1 NULLS FIRST LIMIT 2 OFFSET 2047", "SELECT min({0}), max({0}) FROM g",
+                 "SELECT {0} FROM g WHERE id >= 0 ORDER BY 1 DESC LIMIT 1", "SELECT count({0}) FROM g",
+                 "SELECT sum(v) FROM (SELECT {0} AS v FROM g ORDER BY 1 OFFSET 6000) AS rest",
+                 "SELECT (SELECT {0} FROM g ORDER BY 1 LIMIT 1)", "SELECT count(*) FROM g WHERE {0} IS NULL",
+                 "SELECT * FROM (SELECT {0} FROM g ORDER BY 1) AS sorted LIMIT 1",
+                 "SELECT count(*) FROM g WHERE {0} > 0", "SELECT {0}, count(*) FROM g GROUP BY 1 ORDER BY 1 LIMIT 3")
+
+
+@pytest.mark.usefixtures("eager")
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20))])
+def test_answers_that_duckdb_takes_from_the_statistics_of_row_groups(seed: int, tmp_path: Path,
+                                                                     monkeypatch: pytest.MonkeyPatch) -> None:
+    """A few rows get extreme values and lose them again, in a copy of several row groups."""
+    monkeypatch.setattr(copy, "ROW_GROUP", 2048)
+    chosen, db = random.Random(seed), phantomdb.open(tmp_path / "db", durability="none")
+    try:
+        db.sql("CREATE TABLE g (id int PRIMARY KEY, a int, p float8, z int, s text);"
+               "INSERT INTO g SELECT i, 0, i / 2048, NULL, '' FROM generate_series(0, 6200) AS g(i)")
+        keys = [chosen.randrange(start, start + 2048) for start in (0, 2048, 4096)]
+        for step in range(24):
+            column, moves = chosen.choice("apz"), chosen.random() < 0.2
+            for text in chosen.sample(BY_STATISTICS, 4):
+                text = text.format(column)
+                assert ask(db, text) == ask(db, text, session_of(db, "row")), text
+            for value in (chosen.choice([-99, 99]), chosen.choice([chosen.randrange(-9, 9), 0, "NULL"])):
+                db.sql(f"UPDATE g SET {column} = {value}{f', s = {step}' * moves} WHERE id = {keys[step % 3]}")
+                ask(db, "SELECT count(s) FROM g")
+            if chosen.random() < 0.15:
+                db.close()
+                db = phantomdb.open(tmp_path / "db", durability="none")
+        assert by_copy(db, "SELECT count(s) FROM g") == [(6201,)] and db.queries.copies.all()[0].version > 24
+    finally:
+        db.close()
 
 
 def test_dashboards_beside_writers(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -226,8 +268,10 @@ def test_dashboards_beside_writers(db: phantomdb.Database, monkeypatch: pytest.M
         chosen = random.Random(seed)
         while not is_over.wait(0.001):
             one, other = chosen.sample(range(1, ROWS + 1), 2)
+            text = ", s = a::text" if chosen.random() < 0.05 else ""     # such a row is deleted and inserted
             with contextlib.suppress(RetryableConflict):
-                db.sql("UPDATE t SET a = a + CASE id WHEN $1 THEN 5 ELSE -5 END WHERE id IN ($1, $2)", [one, other])
+                db.sql(f"UPDATE t SET a = a + CASE id WHEN $1 THEN 5 ELSE -5 END{text} WHERE id IN ($1, $2)",
+                       [one, other])
 
     def report(_: int) -> None:
         sql = session_of(db)
