@@ -17,7 +17,7 @@ To crash at every single step, count the steps of one run, then repeat it with a
 
 storage/memory_disk.py describes what survives a power cut.
 
-Both classes implement the protocol that `phantomdb.core._ext.storage.files.BridgedFileSystem` needs: FileSystemLike and
+Both classes implement the protocol that `phantomdb.core._ext.storage.disk.files.BridgedFileSystem` needs: FileSystemLike and
 FileLike below.
 """
 from __future__ import annotations
@@ -69,7 +69,7 @@ class FileSystemLike(Protocol):
     """Files and folders by name."""
 
     def open(self, path: str, mode: int) -> FileLike:
-        """Opens with mode READ, CREATE or WRITE of phantomdb.core._ext.storage.files."""
+        """Opens with mode READ, CREATE or WRITE of phantomdb.core._ext.storage.disk.files."""
 
     def rename(self, source: str, target: str) -> None:
         """Renames a file, replacing `target` if it exists."""

@@ -13,7 +13,7 @@ from decimal import Decimal
 from typing import Any
 
 import phantomdb
-from phantomdb.core._ext.rows.arrow_reader import FROM_KEY, FROM_RECORD, ArrowColumn, ArrowReader
+from phantomdb.core._ext.rows.arrow.reader import FROM_KEY, FROM_RECORD, ArrowColumn, ArrowReader
 from phantomdb.core._ext.values import document
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core._ext.values.record import RecordCodec

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from phantomdb.cluster.frames import TREES, GroupNumber
 from phantomdb.cluster.members import SERIAL_STEP, node_of
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import CorruptionError, RetryableConflict
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from phantomdb.core.query.fast.statements import FastStatement, Parameters
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_writer import Unfinished
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.changes.programs import ChangeProgram

@@ -8,7 +8,7 @@ from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core._ext.storage.files import PosixFileSystem
+from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.backups.archive import Changes, Contents, File, Head, Part, Write, read
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, SnapshotTooOld

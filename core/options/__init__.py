@@ -10,7 +10,7 @@ from phantomdb.core.storage import limits
 from phantomdb.core.support.declarations import Declared, choice, flag, folder, number, thing, unnamed
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.files import FileSystem
+    from phantomdb.core._ext.storage.disk.files import FileSystem
     from phantomdb.core.filesystems import FileSystemLike
 
 Durability = Literal["commit", "interval", "none"]

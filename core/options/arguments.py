@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from phantomdb.core._ext.storage.files import FileSystem
+from phantomdb.core._ext.storage.disk.files import FileSystem
 from phantomdb.core.filesystems import FileSystemLike
 from phantomdb.core.options import Compression, Durability
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 import datetime
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors.statements import InvalidParameterValue, QueryError
 from phantomdb.core.storage.timestamps import timestamp_of
 from phantomdb.core.values import INTERVAL, TEXT, TIMESTAMPTZ, Interval, casts

@@ -21,18 +21,18 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.compaction import Cancel, CompactionCancelled, RateLimiter, write_tables
 from phantomdb.core._ext.storage.control import COMPACT, FLUSH, LOG, STOP
-from phantomdb.core._ext.storage.handover import hand_over
 from phantomdb.core._ext.storage.status import CORRUPTION, IO_ERROR, NO_MEMORY, NO_SPACE
+from phantomdb.core._ext.storage.tree.compaction import Cancel, CompactionCancelled, RateLimiter, write_tables
+from phantomdb.core._ext.storage.tree.handover import hand_over
 from phantomdb.core.errors import CommitUnknown, CorruptionError, DatabaseClosed, DiskFull, OutOfMemory
 from phantomdb.core.storage import picker
 from phantomdb.core.storage.picker import Compaction
 from phantomdb.core.storage.tree import TableMeta, table_meta
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.compaction import CompactionResult
-    from phantomdb.core._ext.storage.memtable import MemtableHandle
+    from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
+    from phantomdb.core._ext.storage.tree.compaction import CompactionResult
     from phantomdb.core.options import Options
     from phantomdb.core.storage.shared_threads import SharedThreads
     from phantomdb.core.storage.store_files import StoreFiles

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.files import CREATE, READ, FileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.disk.files import CREATE, READ, FileSystem, PosixFileSystem
 from phantomdb.core.errors import FileAlreadyExists, StorageError
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.file_names import CURRENT, is_ours, table_name, values_name

@@ -23,15 +23,15 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.control import COMPACT
-from phantomdb.core._ext.storage.ingest import IngestWriter
-from phantomdb.core._ext.storage.table_writer import write_table
+from phantomdb.core._ext.storage.sstable.writer import write_table
+from phantomdb.core._ext.storage.tree.ingest import IngestWriter
 from phantomdb.core.errors import StorageError
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.tree import TableMeta, overlapping, table_meta
 from phantomdb.core.support import stopping
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.background import Background
     from phantomdb.core.storage.store_files import StoreFiles
 

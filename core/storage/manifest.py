@@ -34,7 +34,7 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.files import CREATE, WRITE, File, FileSystem
+from phantomdb.core._ext.storage.disk.files import CREATE, WRITE, File, FileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core.errors import (
     CorruptionError,

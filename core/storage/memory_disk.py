@@ -21,7 +21,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Literal
 
-from phantomdb.core._ext.storage.files import CREATE, READ, WRITE
+from phantomdb.core._ext.storage.disk.files import CREATE, READ, WRITE
 from phantomdb.core.errors import DatabaseLocked
 
 # Disks write whole sectors; a power cut falls between two of them.
@@ -219,7 +219,7 @@ class MemoryFileSystem:
     # ---- the protocol
 
     def open(self, path: str, mode: int) -> MemoryFile:
-        """Opens with mode READ, CREATE or WRITE of phantomdb.core._ext.storage.files."""
+        """Opens with mode READ, CREATE or WRITE of phantomdb.core._ext.storage.disk.files."""
         if mode not in (READ, CREATE, WRITE):
             raise _error(errno.EINVAL, path)
         with self._mutex:

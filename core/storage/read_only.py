@@ -14,7 +14,7 @@ import shutil
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.folders import take
+from phantomdb.core._ext.storage.disk.folders import take
 from phantomdb.core.errors import DatabaseLocked, FileMissing
 from phantomdb.core.storage.file_names import CURRENT, LOCK, is_ours, numbered
 from phantomdb.core.storage.store import LocalStore

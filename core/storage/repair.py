@@ -24,15 +24,15 @@ from typing import TYPE_CHECKING
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.compaction import write_tables
 from phantomdb.core._ext.storage.constants import KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
-from phantomdb.core._ext.storage.files import WRITE, FileSystem
+from phantomdb.core._ext.storage.disk.files import WRITE, FileSystem
 from phantomdb.core._ext.storage.hashing import slot_of
-from phantomdb.core._ext.storage.log_salvage import salvage_segment
-from phantomdb.core._ext.storage.table import TableCacheHandle, TableHandle
-from phantomdb.core._ext.storage.table_file import TableFile
-from phantomdb.core._ext.storage.table_writer import write_table
-from phantomdb.core._ext.storage.value_file import ValueFile, unpack_pointer, value_file_header
+from phantomdb.core._ext.storage.log.salvage import salvage_segment
+from phantomdb.core._ext.storage.sstable.file import TableFile
+from phantomdb.core._ext.storage.sstable.table import TableCacheHandle, TableHandle
+from phantomdb.core._ext.storage.sstable.writer import write_table
+from phantomdb.core._ext.storage.tree.compaction import write_tables
+from phantomdb.core._ext.storage.value_log.file import ValueFile, unpack_pointer, value_file_header
 from phantomdb.core.errors import CorruptionError, NewerFormat, PhantomError, StorageError
 from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options

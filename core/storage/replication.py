@@ -1,6 +1,6 @@
 """A store whose database is replicated, from its opening on.
 
-Its log is the one that the nodes agree on (_ext/storage/replication.pyx). Such a log has a beginning: older data is in
+Its log is the one that the nodes agree on (_ext/storage/replicas/replication.pyx). Such a log has a beginning: older data is in
 tables only, and reaches other nodes as a checkpoint. The manifest records where the log begins, and the state that
 consensus must keep.
 """
@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.replication import Replica, newest_entry
+from phantomdb.core._ext.storage.replicas.replication import Replica, newest_entry
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.file_names import REPLACE
 from phantomdb.core.storage.tree import Edit, LogStart, Tree

@@ -14,13 +14,13 @@ from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from phantomdb.core._ext.storage.files import FileSystem
+from phantomdb.core._ext.storage.disk.files import FileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core._ext.storage.table_salvage import find_block, unpack_block, unpack_piece
+from phantomdb.core._ext.storage.sstable.salvage import find_block, unpack_block, unpack_piece
 from phantomdb.core.storage.limits import MAX_U64
 from phantomdb.core.storage.verification import varint
 
-# table_format.pxd: five offsets of sections, entries, keys | blocks, index blocks, buckets, tombstones | limits | crc
+# sstable/format.pxd: five offsets of sections, entries, keys | blocks, index blocks, buckets, tombstones | limits | crc
 _FOOTER = struct.Struct("<7Q4IHBBIII8s")
 _FOOTER_CRC_END = _FOOTER.size - 12
 KEY_TEXT_BYTES = 40

@@ -11,8 +11,8 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.storage.compaction import RateLimiter
 from phantomdb.core._ext.storage.control import COMPACT, FLUSH, LOG
+from phantomdb.core._ext.storage.tree.compaction import RateLimiter
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.control import EngineControl

@@ -27,7 +27,7 @@ from phantomdb.core.storage.tree import Tree
 from phantomdb.core.support import machine
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.shared_threads import SharedThreads
 
 ABANDON_S = 5.0                      # how long the interpreter's exit waits for long calls

@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.control import EngineControl
+from phantomdb.core._ext.storage.disk.files import BridgedFileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.disk.folders import FolderLock
 from phantomdb.core._ext.storage.engine import DURABILITIES, Engine
-from phantomdb.core._ext.storage.files import BridgedFileSystem, PosixFileSystem
-from phantomdb.core._ext.storage.folders import FolderLock
-from phantomdb.core._ext.storage.replay import recover
-from phantomdb.core._ext.storage.table import TableHandle
+from phantomdb.core._ext.storage.log.replay import recover
+from phantomdb.core._ext.storage.sstable.table import TableHandle
 from phantomdb.core.errors import CorruptionError, FileAlreadyExists, FileMissing, NodeFolder, StorageError
 from phantomdb.core.options import Options
 from phantomdb.core.storage.file_names import CURRENT, FORMAT, LOCK, NODE, REPLACE, numbered, table_name, values_name
@@ -28,8 +28,8 @@ from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFileMeta, table_properties
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.memtable import MemtableHandle
-    from phantomdb.core._ext.storage.replication import Replica
+    from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
+    from phantomdb.core._ext.storage.replicas.replication import Replica
 
 
 def as_file_system(value: Any) -> Any:

@@ -18,7 +18,7 @@ from phantomdb.core.options import STORED, Options, StoredValue
 from phantomdb.core.storage.file_names import OPTIONS
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.files import FileSystem
+    from phantomdb.core._ext.storage.disk.files import FileSystem
 
 PREFIX, KEY = 0x6F, b"options"           # b"o"
 

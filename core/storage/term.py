@@ -6,7 +6,7 @@ The next leader knows nothing of these, and grants the same locks and numbers ag
 term, not even if this node is elected again. A database that stands alone has one term for life. A follower that runs
 statements has a remote term, which asks the leader for locks and ends with the leader's (cluster/locks/); any other
 follower has one that is over. The engine keeps its own count of terms, and so loses open transactions and their claims
-under its commit lock (_ext/storage/replication.pyx).
+under its commit lock (_ext/storage/replicas/replication.pyx).
 """
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self, TypeVar, get_a
 
 from msgspec import Struct
 
-from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace, set_closed_error
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace, set_closed_error
 from phantomdb.core.errors import InvalidArgument, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks import LockTable
 from phantomdb.core.support.resource import Resource
@@ -181,13 +181,13 @@ class KeyTransaction(Resource):
         self._holder.locked[key] = None
 
     def mark_locks(self) -> LockMark:
-        from phantomdb.core._ext.storage.claim_marks import mark_claims  # only savepoints need the module
+        from phantomdb.core._ext.storage.transactions.claim_marks import mark_claims  # only savepoints need the module
         return LockMark(len(self._holder.locked or ()), mark_claims(self.core))
 
     def release_since(self, mark: LockMark) -> None:
         """Releases the locks taken since mark_locks(), once the writes since then are undone. Those that other nodes
         have granted last until the end."""
-        from phantomdb.core._ext.storage.claim_marks import has_claims_since, release_claims
+        from phantomdb.core._ext.storage.transactions.claim_marks import has_claims_since, release_claims
         holder, locks = self._holder, self._locks
         if not isinstance(locks, LockTable) or self.term.is_over or self.is_holding or self.core.routed is not None:
             return
@@ -269,7 +269,7 @@ class KeyTransaction(Resource):
         return obstacle
 
     def _unsettled_keys(self) -> list[bytes]:
-        from phantomdb.core._ext.storage.unsettled import unsettled_keys  # only needed after a wait
+        from phantomdb.core._ext.storage.transactions.unsettled import unsettled_keys  # only needed after a wait
         return unsettled_keys(self.core, TURN_KEYS)
 
     def leave_turn(self) -> None:

@@ -5,7 +5,7 @@
             +-------------------------+------------------------+
             v                         v                        v
       value files: every       tables: every byte (see    log: replayed as at open,
-      record's checksum        table_file.pyx), and what  but into nothing
+      record's checksum        sstable/file.pyx), and what  but into nothing
             ^                  the tree says about them          |
             +---- pointers ----------+-------------------------+
                   each must lead to a valid record of its key
@@ -23,11 +23,11 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.constants import KIND_POINTER, KIND_RANGE_DELETE
-from phantomdb.core._ext.storage.files import FileSystem
+from phantomdb.core._ext.storage.disk.files import FileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core._ext.storage.log_salvage import check_records, replay_log
-from phantomdb.core._ext.storage.table_file import TableFile
-from phantomdb.core._ext.storage.value_file import ValueFile, unpack_pointer
+from phantomdb.core._ext.storage.log.salvage import check_records, replay_log
+from phantomdb.core._ext.storage.sstable.file import TableFile
+from phantomdb.core._ext.storage.value_log.file import ValueFile, unpack_pointer
 from phantomdb.core.errors import CorruptionError, FileMissing, NewerFormat, PhantomError, StorageError
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.file_names import (

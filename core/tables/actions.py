@@ -9,7 +9,7 @@ from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.values.casts import caster
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.tables.constraints import Departure, Reference
     from phantomdb.core.tables.rows import RowTransaction
 

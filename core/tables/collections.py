@@ -61,7 +61,7 @@ class CollectionRules:
         else:
             written = identity
         if not is_exact_in_keys(written):
-            stored = {FLEXIBLE_KEY: written, **stored}       # first, because document_index.pyx looks only there
+            stored = {FLEXIBLE_KEY: written, **stored}       # first, because documents/index.pyx looks only there
         if self.table.validator and validates:
             self._validate({FLEXIBLE_KEY: None if identity is JSON_NULL else identity, **stored})
         return identity, stored

@@ -25,7 +25,7 @@ from msgspec.structs import astuple
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.rows.row_format import ColumnIndex
 from phantomdb.core._ext.rows.write_rules import ReferenceRule
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.keys import ROWS_PREFIX
@@ -41,7 +41,7 @@ from phantomdb.core.values.casts import caster
 from phantomdb.core.values.coercion import without_parameters
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.tables.layout import TableLayout
 
 

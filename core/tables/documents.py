@@ -1,10 +1,10 @@
-"""Describes the indexes of a collection to core/_ext/rows/document_index.pyx, which makes their entries."""
+"""Describes the indexes of a collection to core/_ext/rows/documents/index.pyx, which makes their entries."""
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.document_index import DocumentIndex
-from phantomdb.core._ext.rows.matcher import Matcher
+from phantomdb.core._ext.rows.documents.index import DocumentIndex
+from phantomdb.core._ext.rows.documents.matcher import Matcher
 from phantomdb.core.catalog.objects import StoredExpression, Table
 from phantomdb.core.functions.documents.matching import NAME, tree_of
 from phantomdb.core.plans import plan

@@ -41,7 +41,7 @@ from phantomdb.core.values import Kind, Type, Value
 from phantomdb.core.values.field_values import field_reader
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.document_rows import DocumentRows
+    from phantomdb.core._ext.rows.documents.rows import DocumentRows
     from phantomdb.core.tables.collections import CollectionRules
 
 _NO_CONTEXT = EvaluationContext()    # expressions in a definition have no parameters or subqueries
@@ -123,7 +123,7 @@ class TableLayout:
             if converted is None or index.owns_by_value:
                 return None
             indexes.append(converted)
-        from phantomdb.core._ext.rows.document_rows import DocumentRows
+        from phantomdb.core._ext.rows.documents.rows import DocumentRows
         return DocumentRows(engine, self.keys.prefix, self.keys.codec, indexes)
 
     def _output(self, source: Source | None) -> tuple[int, int, Any, Callable[[Any], Any] | FieldPath | None]:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.write_rules import IndexRule, Operation, RowRules
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.errors.statements import CardinalityViolation, NumericValueOutOfRange, TriggeredDataChange
@@ -28,8 +28,8 @@ from phantomdb.core.tables.unique_keys import holder
 from phantomdb.core.values import Kind, Type, Value, class_of
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.document_index import DocumentIndex
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.rows.documents.index import DocumentIndex
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import StoredExpression
     from phantomdb.core.tables.index_layout import IndexLayout

@@ -11,7 +11,7 @@ records the clause, until spread_tables() runs (spreading.py).
 from __future__ import annotations
 
 from phantomdb.core._ext.spread.placement import rule_bytes
-from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import id_prefix
 from phantomdb.core.catalog.objects import Index, Table

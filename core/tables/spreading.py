@@ -4,7 +4,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from functools import partial
 
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.catalog import MAIN_ID
 from phantomdb.core.catalog.codec import encode
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, id_prefix, id_range

@@ -13,7 +13,7 @@ from phantomdb.core.values import Interval, Value
 from phantomdb.core.values.ordering import equal_intervals
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
     from phantomdb.core.tables.index_layout import OrderedKeys
 
 

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core._ext.rows.document_rows import DocumentRows
+from phantomdb.core._ext.rows.documents.rows import DocumentRows
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog import constraints as catalog_constraints
 from phantomdb.core.catalog.catalog import Catalog

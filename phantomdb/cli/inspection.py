@@ -22,7 +22,7 @@ from phantomdb.cli.output import (
     time_of,
 )
 from phantomdb.core._ext.storage.constants import KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from phantomdb.core._ext.storage.files import PosixFileSystem
+from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core.errors import FileMissing, InvalidArgument
 from phantomdb.core.storage.file_names import CURRENT, FORMAT
 from phantomdb.core.storage.manifest import Manifest, check_format, decode_edit, read_records
@@ -128,7 +128,7 @@ def cut_note(shown: int, total: int) -> str:
 # ---------------------------------------------------------------- one file
 
 def describe_table(path: Path, limit: int) -> Facts:
-    from phantomdb.core._ext.storage.table_file import TableFile
+    from phantomdb.core._ext.storage.sstable.file import TableFile
 
     file = TableFile(PosixFileSystem(), str(path))
     return {
@@ -145,14 +145,14 @@ def value_of(kind: int, value: bytes) -> bytes | str:
     """The value itself, or where its pointer leads."""
     if kind != KIND_POINTER:
         return value
-    from phantomdb.core._ext.storage.value_file import unpack_pointer
+    from phantomdb.core._ext.storage.value_log.file import unpack_pointer
 
     number, offset, value_bytes, _, _ = unpack_pointer(value)
     return f"{value_bytes:,} bytes in value file {number} at {offset:,}"
 
 
 def describe_log(path: Path, limit: int) -> Facts:
-    from phantomdb.core._ext.storage.log_reader import LogSegment
+    from phantomdb.core._ext.storage.log.reader import LogSegment
     from phantomdb.core.storage.verification import operations_of
 
     segment = LogSegment(PosixFileSystem(), str(path))
@@ -179,7 +179,7 @@ def kind_name(kind: int) -> str:
 
 
 def describe_values(path: Path, limit: int) -> Facts:
-    from phantomdb.core._ext.storage.value_file import ValueFile
+    from phantomdb.core._ext.storage.value_log.file import ValueFile
 
     file = ValueFile(PosixFileSystem(), str(path))
     try:

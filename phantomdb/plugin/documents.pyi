@@ -4,8 +4,8 @@
 from phantomdb.core._ext.values.document import decode as decode_document, encode as encode_document
 from phantomdb.core._ext.values.document_order import compare
 from phantomdb.core._ext.values.field_path import EXACT, LONG, NUMBER
-from phantomdb.core._ext.rows.matcher import Matcher
-from phantomdb.core._ext.rows.document_groups import Grouping
+from phantomdb.core._ext.rows.documents.matcher import Matcher
+from phantomdb.core._ext.rows.documents.groups import Grouping
 from phantomdb.core.values.bson_classes import DECIMAL_CONTEXT, InvalidDocument, write_regex
 from phantomdb.core.functions.documents.matching import NAME as MATCH_FUNCTION
 from phantomdb.core.functions.documents.fields import floats

@@ -2,7 +2,7 @@
 from libc.stdint cimport int64_t, uint32_t
 from libc.stddef cimport size_t
 
-from ..storage.transaction cimport TransactionCore
+from ..storage.transactions.transaction cimport TransactionCore
 from ..values.scalars cimport Buffer
 from .writes cimport WrittenKeys
 

@@ -10,15 +10,15 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t
 from libc.stddef cimport size_t
 
-from ..storage.cursor cimport compare_keys
+from ..storage.cursors.cursor cimport compare_keys
 from ..storage.hashing cimport key_hash
 from ..storage.keys cimport PREFIX_BYTES
-from ..storage.read_set cimport read_set_begin_range, read_set_extend_range
+from ..storage.transactions.read_set cimport read_set_begin_range, read_set_extend_range
 from ..storage.routed cimport routes_key, routing_of
-from ..storage.scan cimport Scan, open_scan
+from ..storage.cursors.scan cimport Scan, open_scan
 from ..storage.status cimport raise_status
-from ..storage.transaction cimport TransactionCore
-from ..storage.write_set cimport write_set_ends_before
+from ..storage.transactions.transaction cimport TransactionCore
+from ..storage.transactions.write_set cimport write_set_ends_before
 from ..values.scalars cimport buffer_append, buffer_byte, buffer_free, buffer_init
 from .row_reader cimport ROWS_PREFIX, remember
 from .writes cimport WrittenKeys, is_taken

@@ -11,7 +11,7 @@ from libc.string cimport memcpy
 
 from ..storage.routed cimport routes_key, routing_of
 from ..values.record cimport ValueBytes
-from .document_index cimport entries_count, entry_at
+from .documents.index cimport entries_count, entry_at
 from .row_format cimport differ
 from .write_rules cimport IndexRule, ReferenceRule
 

@@ -1,11 +1,11 @@
 """The keys that a transaction has written or deleted: the rows in which its view differs from its snapshot."""
 from libc.stddef cimport size_t
 
-from ..storage.cursor cimport Cursor, compare_keys
+from ..storage.cursors.cursor cimport Cursor, compare_keys
 from ..storage.keys cimport PREFIX_BYTES
-from ..storage.own_rows cimport own_rows_cursor
+from ..storage.transactions.own_rows cimport own_rows_cursor
 from ..storage.status cimport raise_status
-from ..storage.transaction cimport TransactionCore
+from ..storage.transactions.transaction cimport TransactionCore
 from .row_reader cimport ROWS_PREFIX
 
 

@@ -6,7 +6,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memcpy
 
-from ..storage.cursor cimport compare_keys
+from ..storage.cursors.cursor cimport compare_keys
 from ..storage.keys cimport MAX_VALUE_BYTES
 from ..storage.platform cimport get_u32, put_u32
 from ..storage.status cimport NO_OFFSET, TOO_LARGE, fail, raise_status

@@ -4,7 +4,7 @@ from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.rows.row_operators import RowProgram
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.query.rows.executor import RowPlan
 from phantomdb.core.tables.rows import RowTransaction
 

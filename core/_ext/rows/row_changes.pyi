@@ -5,7 +5,7 @@ from typing import Any, TypeAlias
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.write_rules import Operation
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.tables.row_triggers import Routines
 from phantomdb.core.tables.rows import RowTransaction

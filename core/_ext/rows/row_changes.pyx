@@ -18,12 +18,12 @@ from libc.string cimport memcpy
 
 from functools import partial
 
-from ..storage.block cimport KIND_DELETE, KIND_PUT
-from ..storage.cursor cimport VersionRef
+from ..storage.sstable.block cimport KIND_DELETE, KIND_PUT
+from ..storage.cursors.cursor cimport VersionRef
 from ..storage.hashing cimport key_hash
 from ..storage.status cimport raise_status
-from ..storage.transaction cimport TransactionCore
-from ..storage.write_set cimport write_set_get, write_set_mark
+from ..storage.transactions.transaction cimport TransactionCore
+from ..storage.transactions.write_set cimport write_set_get, write_set_mark
 from ..values.record cimport FIELD_VALUE, Record, record_get, record_open, value_append
 from ..values.scalars cimport VALUE_BYTES, VALUE_TEXT, VALUE_UUID, Buffer, buffer_append, buffer_free, buffer_init
 from .keys_ahead cimport with_keys_ahead

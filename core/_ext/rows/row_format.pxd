@@ -2,7 +2,7 @@
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.stddef cimport size_t
 
-from ..storage.transaction cimport TransactionCore
+from ..storage.transactions.transaction cimport TransactionCore
 from ..values.key_tuple cimport KeyCodec
 from ..values.record cimport RecordCodec, ValueBytes
 from ..values.scalars cimport Buffer

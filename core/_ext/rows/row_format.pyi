@@ -2,7 +2,7 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Self
 
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core._ext.values.record import RecordCodec
 

@@ -13,12 +13,12 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc, qsort
 from libc.string cimport memcmp
 
-from ..storage.block cimport KIND_DELETE, KIND_PUT
-from ..storage.cursor cimport compare_keys
+from ..storage.sstable.block cimport KIND_DELETE, KIND_PUT
+from ..storage.cursors.cursor cimport compare_keys
 from ..storage.keys cimport PREFIX_BYTES
-from ..storage.scan cimport Row
+from ..storage.cursors.scan cimport Row
 from ..storage.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
-from ..storage.transaction cimport TransactionCore
+from ..storage.transactions.transaction cimport TransactionCore
 from ..values.key_tuple cimport KeyCodec, key_append, key_append_null, key_read
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, Record, RecordCodec, ValueBytes, record_get, record_open,
                               record_put, row_values, value_to_python)

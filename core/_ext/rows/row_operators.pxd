@@ -2,7 +2,7 @@
 from libc.stdint cimport int64_t, uint64_t
 
 from ..storage.engine cimport Engine
-from ..storage.transaction cimport TransactionCore
+from ..storage.transactions.transaction cimport TransactionCore
 
 cdef class Execution:                # one run of a RowProgram
     cdef Engine engine

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 INNER: Final[int]                        # join modes
 LEFT: Final[int]

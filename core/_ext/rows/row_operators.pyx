@@ -26,7 +26,7 @@ from libc.stdint cimport int64_t, uint64_t
 from ..storage.engine cimport Engine
 from ..storage.platform cimport monotonic_ns
 from ..storage.status cimport raise_status
-from ..storage.transaction cimport TransactionCore
+from ..storage.transactions.transaction cimport TransactionCore
 from .row_expressions cimport RowExpression
 from .row_reader cimport is_current, items_of
 from .row_reader import STALE as _STALE

@@ -4,8 +4,8 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from ..storage.engine cimport Engine
-from ..storage.scan cimport Row, Scan
-from ..storage.transaction cimport TransactionCore, TransactionScan
+from ..storage.cursors.scan cimport Row, Scan
+from ..storage.transactions.transaction cimport TransactionCore, TransactionScan
 from ..values.field_path cimport FieldPath
 from ..values.key_tuple cimport KeyCodec
 from ..values.record cimport RecordCodec

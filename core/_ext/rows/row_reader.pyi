@@ -3,7 +3,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final, Self
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.field_path import FieldPath
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core._ext.values.record import RecordCodec

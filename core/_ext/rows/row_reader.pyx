@@ -22,20 +22,20 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcmp, memcpy
 
-from ..storage.block cimport KIND_DELETE, KIND_POINTER
-from ..storage.cursor cimport VersionRef
+from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER
+from ..storage.cursors.cursor cimport VersionRef
 from ..storage.engine cimport Engine
 from ..storage.guard cimport guard_enter, guard_exit
 from ..storage.hashing cimport key_hash, slot_of_hash
 from ..storage.keys cimport Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES, key_too_long
 from ..storage.platform cimport load_ptr
 from ..storage.routed cimport routes_key, routing_of
-from ..storage.scan cimport Row, Scan, open_scan
+from ..storage.cursors.scan cimport Row, Scan, open_scan
 from ..storage.status cimport BUSY, CORRUPTION, NO_OFFSET, fail, raise_status
-from ..storage.transaction cimport TransactionCore, TransactionKeySpace
-from ..storage.values cimport ValuePointer, value_log_read
-from ..storage.view cimport View, view_get, view_prefetch
-from ..storage.write_set cimport write_set_get
+from ..storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
+from ..storage.value_log.values cimport ValuePointer, value_log_read
+from ..storage.tree.view cimport View, view_get, view_prefetch
+from ..storage.transactions.write_set cimport write_set_get
 from ..values.field_path cimport FIELD_OTHER, FieldPath, path_find
 from ..values.field_path import FieldMismatch
 from ..values.key_tuple cimport KeyCodec, key_read

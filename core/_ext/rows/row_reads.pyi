@@ -5,7 +5,7 @@ from typing import Any
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core._ext.rows.row_reader import RowReader
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.query.fast.statements import Operand
 from phantomdb.core.tables.index_layout import OrderedKeys

@@ -14,10 +14,10 @@ from ..values.field_path import FieldMismatch
 
 from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
 from ..storage.keyspace cimport KeySpace
-from ..storage.scan cimport Row, Scan
+from ..storage.cursors.scan cimport Row, Scan
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
-from ..storage.transaction cimport TransactionCore, TransactionKeySpace
-from ..storage.write_set cimport write_set_count
+from ..storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
+from ..storage.transactions.write_set cimport write_set_count
 from ..values.key_tuple cimport KEY_NULL_FIRST, KeyCodec, KeyColumn
 from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .row_expressions cimport RowExpression

@@ -2,9 +2,9 @@
 from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..storage.transaction cimport TransactionCore
+from ..storage.transactions.transaction cimport TransactionCore
 from ..values.scalars cimport Buffer
-from .document_index cimport Entries
+from .documents.index cimport Entries
 from .free_keys cimport FreeKeys
 from .row_format cimport RowFormat, RowValues
 from .write_rules cimport IndexRule, Operation, ReferenceRule, RowRules

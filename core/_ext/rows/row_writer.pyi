@@ -3,7 +3,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from phantomdb.core._ext.rows.write_rules import IndexRule, Operation
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.tables.index_layout import Row
 from phantomdb.core.tables.rows import RowTransaction

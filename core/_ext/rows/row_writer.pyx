@@ -21,14 +21,14 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free
 from libc.string cimport memcmp, memcpy
 
-from ..storage.block cimport KIND_DELETE, KIND_PUT
+from ..storage.sstable.block cimport KIND_DELETE, KIND_PUT
 from ..storage.keys cimport PREFIX_BYTES
 from ..storage.status cimport raise_status
-from ..storage.transaction cimport TransactionCore
-from ..storage.write_set cimport write_set_count, write_set_mark
+from ..storage.transactions.transaction cimport TransactionCore
+from ..storage.transactions.write_set cimport write_set_count, write_set_mark
 from ..values.record cimport ValueBytes, row_values, value_append
 from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, int_get
-from .document_index cimport Entries, entries_count, entries_free, entries_init, entry_at
+from .documents.index cimport Entries, entries_count, entries_free, entries_init, entry_at
 from .free_keys cimport FreeKeys
 from .row_expressions cimport RowExpression
 from .row_format cimport RowValues, differ, row_values_free, row_values_init

@@ -1,5 +1,5 @@
 # The fields of a session and of its transaction's rows that each statement reads.
-from ..storage.transaction cimport TransactionCore, TransactionKeySpace
+from ..storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
 from .statement_figures cimport BackendFields
 
 cdef class RowsFields:

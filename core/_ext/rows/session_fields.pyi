@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from phantomdb.core._ext.rows.writes import LoneChanges
-from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.activity.advisory_locks import AdvisoryHolder
 from phantomdb.core.activity.backends import Backend
 from phantomdb.core.catalog.catalog import Catalog

@@ -11,10 +11,10 @@ from libc.stddef cimport size_t
 from time import time as _time
 
 from ..storage.hashing cimport key_hash
-from ..storage.read_set cimport read_set_begin_range
+from ..storage.transactions.read_set cimport read_set_begin_range
 from ..storage.status cimport raise_status
-from ..storage.transaction cimport TRANSACTION_OPEN, TransactionCore, TransactionKeySpace
-from ..storage.write_set cimport write_set_mark
+from ..storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, TransactionKeySpace
+from ..storage.transactions.write_set cimport write_set_mark
 from .row_reader cimport ROWS_PREFIX, remember
 from .writes import fence as _fence
 

@@ -4,7 +4,7 @@ from typing import Any, TypeAlias
 
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpression
 from phantomdb.core._ext.rows.row_reader import RowReader
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.fast.prepared import PreparedQuery

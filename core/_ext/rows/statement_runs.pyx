@@ -16,8 +16,8 @@ from libc.stdint cimport uint64_t
 
 from functools import partial
 
-from ..storage.transaction cimport TRANSACTION_OPEN, TransactionCore
-from ..storage.write_set cimport write_set_mark
+from ..storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore
+from ..storage.transactions.write_set cimport write_set_mark
 from .result_fields cimport ResultFields
 from .row_expressions cimport RowExpression
 from .row_expressions import computed_rows

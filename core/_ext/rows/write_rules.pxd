@@ -3,10 +3,10 @@ from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint32_t
 from libc.stddef cimport size_t
 
-from ..storage.transaction cimport TransactionCore
+from ..storage.transactions.transaction cimport TransactionCore
 from ..values.key_tuple cimport KeyCodec
 from ..values.scalars cimport Buffer
-from .document_index cimport Entries
+from .documents.index cimport Entries
 from .row_expressions cimport RowExpression
 from .row_format cimport ColumnIndex, RowFormat, RowValues
 

@@ -3,10 +3,10 @@ methods the writer calls."""
 from collections.abc import Collection, Iterable, Sequence
 from typing import Self
 
-from phantomdb.core._ext.rows.document_index import DocumentIndex
+from phantomdb.core._ext.rows.documents.index import DocumentIndex
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.rows.row_format import ColumnIndex
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.tables.constraints import Reference

@@ -13,13 +13,13 @@ from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp
 
 from ..storage.keys cimport PREFIX_BYTES
-from ..storage.scan cimport Row
+from ..storage.cursors.scan cimport Row
 from ..storage.status cimport raise_status
-from ..storage.transaction cimport TransactionCore, TransactionKeySpace
+from ..storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
 from ..values.key_tuple cimport KeyCodec
 from ..values.record cimport FIELD_MISSING, Record, ValueBytes, record_get, record_open
 from ..values.scalars cimport Buffer, VALUE_INT, buffer_append, buffer_byte, buffer_free, buffer_init
-from .document_index cimport DocumentIndex, Entries, gather_entries
+from .documents.index cimport DocumentIndex, Entries, gather_entries
 from .row_format cimport ColumnIndex, RowFormat, RowValues, position_array, row_values_free, row_values_init
 from .row_reader cimport ROWS_PREFIX, _RowKeys, _Rows
 

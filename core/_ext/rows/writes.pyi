@@ -5,7 +5,7 @@ from typing import Any
 from typing_extensions import Buffer
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 def fence(core: TransactionCore, fences: tuple[bytes, ...]) -> None:
     """Adds the table definitions at these internal keys to the read set."""

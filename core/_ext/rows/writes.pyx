@@ -10,8 +10,8 @@ from ..storage.engine cimport Engine
 from ..storage.hashing cimport key_hash, slot_of_hash
 from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES, key_too_long
 from ..storage.status cimport raise_status
-from ..storage.transaction cimport TransactionCore
-from ..storage.write_set cimport write_set_add
+from ..storage.transactions.transaction cimport TransactionCore
+from ..storage.transactions.write_set cimport write_set_add
 from .row_reader cimport is_current, read_committed, read_own, remember
 
 cdef enum:

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Self, final
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 def reads_of(core: TransactionCore) -> bytes:
     """What the transaction's commit, or the end of its statement, must validate."""

@@ -6,20 +6,20 @@ from libc.stddef cimport size_t
 from libc.string cimport memcmp, memcpy, memset
 
 from ..storage.batch cimport operation_get, operation_put, operation_size
-from ..storage.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..storage.cursor cimport Cursor, compare_keys
+from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
+from ..storage.cursors.cursor cimport Cursor, compare_keys
 from ..storage.engine cimport Engine
-from ..storage.entries cimport ENTRY_HEADER_BYTES, entry_pack
+from ..storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_pack
 from ..storage.hashing cimport key_hash, slot_of_hash
 from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
-from ..storage.own_rows cimport own_rows_cursor
-from ..storage.read_set cimport read_set_key, read_set_key_count, read_set_range, read_set_range_count
+from ..storage.transactions.own_rows cimport own_rows_cursor
+from ..storage.transactions.read_set cimport read_set_key, read_set_key_count, read_set_range, read_set_range_count
 from ..storage.spread cimport AREA_BYTES
 from ..storage.status cimport CORRUPTION, INVALID, NO_OFFSET, fail, raise_status
-from ..storage.table_format cimport buffer_free, buffer_reserve
-from ..storage.transaction cimport TransactionCore
-from ..storage.values cimport ValuePointer
-from ..storage.write_set cimport write_set_is_spilled
+from ..storage.sstable.format cimport buffer_free, buffer_reserve
+from ..storage.transactions.transaction cimport TransactionCore
+from ..storage.value_log.values cimport ValuePointer
+from ..storage.transactions.write_set cimport write_set_is_spilled
 
 cdef enum:
     MEMTABLE_ENTRY_BYTES = 96        # the most that a write takes there beside its key and value

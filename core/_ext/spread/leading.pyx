@@ -14,25 +14,25 @@ from libc.string cimport memcpy, memset
 from posix.unistd cimport write
 
 from ..storage.batch cimport Operation, operation_get, operation_size, varint_put
-from ..storage.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..storage.claims cimport Claims, claims_add, claims_check, claims_cover, claims_holder, claims_new
-from ..storage.cursor cimport VersionRef
+from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
+from ..storage.transactions.claims cimport Claims, claims_add, claims_check, claims_cover, claims_holder, claims_new
+from ..storage.cursors.cursor cimport VersionRef
 from ..storage.engine cimport DURABILITY_COMMIT, Engine
-from ..storage.entries cimport ENTRY_HEADER_BYTES, entry_localise
+from ..storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
 from ..storage.guard cimport guard_enter, guard_exit
 from ..storage.hashing cimport key_hash
 from ..storage.keyspace cimport load_value
-from ..storage.memtable cimport memtable_entry_bytes
+from ..storage.memtable.memtable cimport memtable_entry_bytes
 from ..storage.platform cimport add_u32, load_ptr, load_u64, mutex_lock, mutex_trylock, mutex_unlock, put_u64
-from ..storage.read_set cimport read_set_add_key, read_set_begin_range, read_set_free, read_set_new
-from ..storage.scan cimport Row, Scan, open_local_scan
+from ..storage.transactions.read_set cimport read_set_add_key, read_set_begin_range, read_set_free, read_set_new
+from ..storage.cursors.scan cimport Row, Scan, open_local_scan
 from ..storage.spread cimport (CLAIMS_LOST, MUST_WAIT, NEEDS_TICK, ROOM_SIZE, SLOTS_PER_TREE, TREE_COUNT, Spread,
                                next_stamp)
 from ..storage.status cimport BUSY, CONFLICT, INVALID, NO_OFFSET, TOO_LARGE, error_detail, fail, raise_status
-from ..storage.table_format cimport Buffer, buffer_free, buffer_reserve
-from ..storage.validation cimport Validation, validate
-from ..storage.values cimport value_log_sync
-from ..storage.view cimport View, view_changed_key, view_changed_range, view_get
+from ..storage.sstable.format cimport Buffer, buffer_free, buffer_reserve
+from ..storage.transactions.validation cimport Validation, validate
+from ..storage.value_log.values cimport value_log_sync
+from ..storage.tree.view cimport View, view_changed_key, view_changed_range, view_get
 from .batches cimport add_operation, add_reads, next_operation, take_bytes
 
 cdef uint64_t PREPARED = <uint64_t> 1 << 63             # the number of all prepared transactions in their claims

@@ -2,16 +2,16 @@
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 from ..storage.batch cimport Operation, operation_get
-from ..storage.block cimport KIND_DELETE, KIND_RANGE_DELETE
+from ..storage.sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
 from ..storage.engine cimport Engine
 from ..storage.guard cimport guard_enter, guard_exit
 from ..storage.keys cimport PREFIX_BYTES
 from ..storage.keyspace cimport load_value
 from ..storage.late cimport LATE_SLOT, late_timestamp
-from ..storage.log cimport log_oldest_segment
-from ..storage.log_reader cimport LogCursor, LogRecord, log_cursor_close, log_cursor_open
-from ..storage.replica_log cimport replica_find, replica_next
-from ..storage.scan cimport open_local_scan
+from ..storage.log.writer cimport log_oldest_segment
+from ..storage.log.reader cimport LogCursor, LogRecord, log_cursor_close, log_cursor_open
+from ..storage.replicas.replica_log cimport replica_find, replica_next
+from ..storage.cursors.scan cimport open_local_scan
 from ..storage.status cimport raise_status
 
 cdef enum:

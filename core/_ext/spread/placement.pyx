@@ -14,7 +14,7 @@ from libc.stddef cimport size_t
 from libc.string cimport memcmp
 
 from ..storage.batch cimport Operation, operation_get, operation_put, operation_size
-from ..storage.block cimport KIND_RANGE_DELETE
+from ..storage.sstable.block cimport KIND_RANGE_DELETE
 from ..storage.hashing cimport key_hash, slot_of_hash
 from ..storage.spread cimport AREA_BYTES, PLACED_PREFIX, SLOTS_PER_TREE, TABLES_PREFIX, TREE_COUNT, id_of
 from ..storage.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, fail, raise_status

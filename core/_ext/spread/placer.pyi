@@ -4,7 +4,7 @@ from typing import Protocol, Self, final
 from phantomdb.core._ext.spread.leading import Checks
 from phantomdb.core._ext.spread.placement import Rule
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 class _Rules(Protocol):
     def of(self, number: int, snapshot: int) -> Rule | None: ...

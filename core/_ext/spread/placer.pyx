@@ -7,13 +7,13 @@ cimport cython
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 from ..storage.batch cimport Operation, operation_get
-from ..storage.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
+from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from ..storage.engine cimport Engine
 from ..storage.platform cimport load_u64
 from ..storage.spread cimport AREA_BYTES, PLACED_PREFIX, SLOTS_PER_TREE, TABLES_PREFIX, TREE_COUNT, Spread, id_of
 from ..storage.status cimport raise_status
-from ..storage.table_format cimport Buffer, buffer_free
-from ..storage.transaction cimport TransactionCore
+from ..storage.sstable.format cimport Buffer, buffer_free
+from ..storage.transactions.transaction cimport TransactionCore
 from .batches cimport add_operation, add_reads, take_bytes
 from .placement cimport Rule
 

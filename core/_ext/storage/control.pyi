@@ -1,10 +1,10 @@
 """EngineControl: the engine's interface for the code that maintains a store (core/storage/), which is plain Python."""
 from typing import Any, Final, Self, final
 
-from phantomdb.core._ext.storage.compaction import ValueLogHandle
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.memtable import MemtableHandle
-from phantomdb.core._ext.storage.table import TableCacheHandle, TableHandle
+from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
+from phantomdb.core._ext.storage.sstable.table import TableCacheHandle, TableHandle
+from phantomdb.core._ext.storage.tree.compaction import ValueLogHandle
 
 FLUSH: Final[int]
 """Work flag: an immutable memtable waits."""

@@ -10,22 +10,22 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy
 
-from .compaction cimport ValueLogHandle
+from .tree.compaction cimport ValueLogHandle
 from .engine cimport WORK_COMPACT, WORK_FLUSH, WORK_LOG, WORK_STOP, Engine
-from .gaps cimport gaps_clear
+from .cursors.gaps cimport gaps_clear
 from .guard cimport guard_poll, guard_synchronize
 from .limits cimport TIMESTAMP_LOGICAL_BITS
-from .log cimport (log_bytes, log_current_segment, log_durable_lsn, log_end_lsn, log_prepare, log_release,
-                   log_wait_durable)
-from .log_segments cimport SegmentPool, segment_free, segments_lock, segments_unlink, segments_unlock
-from .memtable cimport Memtable, MemtableHandle, memtable_retain
+from .log.writer cimport (log_bytes, log_current_segment, log_durable_lsn, log_end_lsn, log_prepare, log_release,
+                          log_wait_durable)
+from .log.segments cimport SegmentPool, segment_free, segments_lock, segments_unlink, segments_unlock
+from .memtable.memtable cimport Memtable, MemtableHandle, memtable_retain
 from .platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_wait_ms, full_fence, load_u32,
                         load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64, sub_u32)
 from .spread cimport Spread, next_stamp
 from .status cimport INVALID, NO_OFFSET, READ_ONLY, fail, raise_status
-from .table cimport Table, TableCacheHandle, TableHandle, table_retain
-from .values cimport value_log_newest, value_log_remove, value_log_roll, value_log_sync
-from .view cimport Level, Partition, View, view_gather_tombstones, view_new, view_release
+from .sstable.table cimport Table, TableCacheHandle, TableHandle, table_retain
+from .value_log.values cimport value_log_newest, value_log_remove, value_log_roll, value_log_sync
+from .tree.view cimport Level, Partition, View, view_gather_tombstones, view_new, view_release
 
 FLUSH, COMPACT, LOG, STOP = WORK_FLUSH, WORK_COMPACT, WORK_LOG, WORK_STOP
 

@@ -10,22 +10,22 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .cache cimport Cache
-from .claims cimport Claims
-from .files cimport FileSystem
-from .gaps cimport DeadKeys, Gaps
+from .sstable.cache cimport Cache
+from .transactions.claims cimport Claims
+from .disk.files cimport FileSystem
+from .cursors.gaps cimport DeadKeys, Gaps
 from .guard cimport Guard
-from .log cimport Log
+from .log.writer cimport Log
 from .platform cimport condition_t, mutex_t
-from .quorum cimport Quorum
-from .read_set cimport ReadSet
-from .runs cimport RunFolder
+from .replicas.quorum cimport Quorum
+from .transactions.read_set cimport ReadSet
+from .transactions.runs cimport RunFolder
 from .status cimport ErrorDetail
-from .table cimport TableCache
-from .validation cimport Validation
-from .values cimport ValueLog
-from .view cimport View
-from .watermarks cimport Watermarks
+from .sstable.table cimport TableCache
+from .transactions.validation cimport Validation
+from .value_log.values cimport ValueLog
+from .tree.view cimport View
+from .cursors.watermarks cimport Watermarks
 
 cdef enum Durability:
     DURABILITY_NONE = 0              # handed to the operating system: survives kill -9

@@ -2,7 +2,7 @@
 from collections.abc import Callable
 from typing import Any, Final, Self
 
-from phantomdb.core._ext.storage.files import FileSystem
+from phantomdb.core._ext.storage.disk.files import FileSystem
 from phantomdb.core.storage.spread.routing import Routing
 
 DURABILITIES: Final[dict[str, int]]

@@ -16,31 +16,32 @@ from libc.stdlib cimport calloc, free, realloc
 from posix.unistd cimport write
 
 from .batch cimport Operation, operation_get
-from .block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
-from .cache cimport cache_free, cache_new, cache_set_budget
-from .claims cimport Claims, claims_add, claims_free, claims_holder
-from .files cimport FileSystem
-from .gaps cimport DeadKeys, gaps_add, gaps_cut, gaps_free, gaps_new
+from .sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
+from .sstable.cache cimport cache_free, cache_new, cache_set_budget
+from .transactions.claims cimport Claims, claims_add, claims_free, claims_holder
+from .disk.files cimport FileSystem
+from .cursors.gaps cimport DeadKeys, gaps_add, gaps_cut, gaps_free, gaps_new
 from .guard cimport guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
 from .hashing cimport key_hash
 from .late cimport LATE_SLOT, late_add_room, late_note, late_timestamp
 from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS
-from .log cimport log_append, log_close, log_current_segment, log_wait_durable
-from .memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_defer_order,
-                        memtable_entry_bytes, memtable_insert, memtable_new, memtable_prefetch, memtable_release)
+from .log.writer cimport log_append, log_close, log_current_segment, log_wait_durable
+from .memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_defer_order,
+                                 memtable_entry_bytes, memtable_insert, memtable_new, memtable_prefetch,
+                                 memtable_release)
 from .platform cimport (add_u32, add_u64, condition_broadcast, condition_destroy,
                         condition_init, condition_wait_ms, full_fence, load_u32, load_u64, monotonic_ns,
                         mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, sleep_us, store_ptr,
                         store_u32, store_u64, sub_u32, watch_forks)
-from .quorum cimport quorum_free, quorum_wait
+from .replicas.quorum cimport quorum_free, quorum_wait
 from .spread cimport NEEDS_TICK, RAISED, RULES_PREFIX, Spread, next_stamp, note_rule
 from .status cimport (BUSY, CLOSED, CONFLICT, FAILED, FORKED, INVALID, NO_MEMORY, NO_OFFSET, NOT_LEADER, READ_ONLY,
                       SNAPSHOT_TOO_OLD, TOO_LARGE, error_detail, fail, raise_status)
 from .status import keep_raised
-from .table cimport table_cache_free, table_cache_new
-from .validation cimport validate
-from .values cimport ValuePointer, value_log_close, value_log_new
-from .view cimport Partition, View, view_changed_range, view_new, view_release, view_with_memtable
+from .sstable.table cimport table_cache_free, table_cache_new
+from .transactions.validation cimport validate
+from .value_log.values cimport ValuePointer, value_log_close, value_log_new
+from .tree.view cimport Partition, View, view_changed_range, view_new, view_release, view_with_memtable
 
 cdef extern from *:
     "static const uint32_t *phantomdb_fork_counter(void) { return &phantomdb_fork_generation; }"

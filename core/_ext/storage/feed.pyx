@@ -20,20 +20,20 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 
 from .batch cimport Operation, operation_get
-from .block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
-from .cursor cimport Cursor, RangeTombstone, compare_keys
+from .sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
+from .cursors.cursor cimport Cursor, RangeTombstone, compare_keys
 from .engine cimport Engine
 from .guard cimport guard_enter, guard_exit
 from .keys cimport PREFIX_BYTES
 from .keyspace cimport load_value, read_key
-from .log cimport Log, log_current_segment, log_end_lsn, log_oldest_segment, log_pin, log_unpin
-from .log_reader cimport LogCursor, log_cursor_close, log_cursor_next, log_cursor_open, log_cursor_refresh
-from .log_segments cimport segments_lock, segments_unlock
-from .merge cimport merge_cursor
+from .log.writer cimport Log, log_current_segment, log_end_lsn, log_oldest_segment, log_pin, log_unpin
+from .log.reader cimport LogCursor, log_cursor_close, log_cursor_next, log_cursor_open, log_cursor_refresh
+from .log.segments cimport segments_lock, segments_unlock
+from .cursors.merge cimport merge_cursor
 from .platform cimport (add_u32, condition_wait_ms, load_ptr, load_u32, load_u64, monotonic_ns, mutex_lock,
                         mutex_unlock, sub_u32)
 from .status cimport CLOSED, FEED_LOST, NO_MEMORY, NO_OFFSET, fail, raise_status
-from .view cimport Partition, View, view_release, view_retain, view_source_limit, view_sources, view_tombstones
+from .tree.view cimport Partition, View, view_release, view_retain, view_source_limit, view_sources, view_tombstones
 
 
 cdef enum:

@@ -4,8 +4,8 @@ from typing import Self, TypeAlias
 
 from typing_extensions import Buffer
 
+from phantomdb.core._ext.storage.cursors.scan import Scan
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.scan import Scan
 
 _Pairs: TypeAlias = Mapping[bytes, Buffer | None] | Iterable[tuple[Buffer, Buffer | None]]
 

@@ -11,8 +11,8 @@ from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memset
 
 from .batch cimport operation_put, operation_size
-from .block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from .cursor cimport VersionRef
+from .sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
+from .cursors.cursor cimport VersionRef
 from .engine cimport DURABILITY_COMMIT, Engine
 from .guard cimport guard_enter, guard_exit
 from .hashing cimport key_hash, slot_of_hash
@@ -20,11 +20,11 @@ from .keys cimport (Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, inpu
                     key_free)
 from .platform cimport load_ptr, load_u64
 from .routed cimport routes_commit, routes_key, routes_range, routing_of
-from .scan cimport Scan, open_scan
+from .cursors.scan cimport Scan, open_scan
 from .spread cimport PLACED_PREFIX, TABLES_PREFIX
 from .status cimport BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fail, raise_status
-from .values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read, value_log_sync
-from .view cimport View, view_changed_range, view_get, view_prefetch
+from .value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read, value_log_sync
+from .tree.view cimport View, view_changed_range, view_get, view_prefetch
 
 cdef enum:
     ENTRY_BYTES = 96                 # a memtable's maximum overhead per write

@@ -13,10 +13,10 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from .batch cimport Operation
-from .block cimport KIND_PUT
-from .cursor cimport bswap64
+from .sstable.block cimport KIND_PUT
+from .cursors.cursor cimport bswap64
 from .hashing cimport key_hash
-from .memtable cimport Memtable, memtable_entry_bytes, memtable_insert
+from .memtable.memtable cimport Memtable, memtable_entry_bytes, memtable_insert
 from .platform cimport get_u64
 from .spread cimport LATE_PREFIX
 

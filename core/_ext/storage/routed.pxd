@@ -2,9 +2,9 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .cursor cimport Cursor
+from .cursors.cursor cimport Cursor
 from .engine cimport Engine
-from .read_set cimport ReadSet
+from .transactions.read_set cimport ReadSet
 from .spread cimport Spread, may_be_spread, may_reach_groups
 
 cdef inline bint routes_key(Engine engine, const char *key, size_t key_size) noexcept nogil:

@@ -8,10 +8,10 @@ from libc.stdlib cimport calloc, free, realloc
 from libc.string cimport memcpy
 
 from .batch cimport Operation, operation_get
-from .block cimport KIND_PUT, KIND_RANGE_DELETE
-from .cursor cimport KEY_SLACK_BYTES, compare_keys
+from .sstable.block cimport KIND_PUT, KIND_RANGE_DELETE
+from .cursors.cursor cimport KEY_SLACK_BYTES, compare_keys
 from .guard cimport guard_enter, guard_exit
-from .read_set cimport read_set_key, read_set_key_count, read_set_range, read_set_range_count
+from .transactions.read_set cimport read_set_key, read_set_key_count, read_set_range, read_set_range_count
 from .spread cimport RAISED, RULES_PREFIX
 from .status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, fail, raise_status
 from .status import keep_raised

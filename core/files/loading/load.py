@@ -18,7 +18,7 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.arrow_writer import encode_rows, insert_rows
+from phantomdb.core._ext.rows.arrow.writer import encode_rows, insert_rows
 from phantomdb.core._ext.rows.packed_pairs import DistinctPairs
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX

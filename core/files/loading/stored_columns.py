@@ -1,4 +1,4 @@
-"""Converts incoming columns to the Arrow data that core/_ext/rows/arrow_writer encodes as rows.
+"""Converts incoming columns to the Arrow data that core/_ext/rows/arrow/writer encodes as rows.
 
     Arrow has the type, and its conversion has our rules    no Python object at all
     few distinct values                                     each is converted once, in Python
@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.arrow_writer import value_bytes
+from phantomdb.core._ext.rows.arrow.writer import value_bytes
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.files.values import SAMPLE_ROWS, Batch, fits, plain_array, typed_by_arrow
 from phantomdb.core.query.vector.values import arrow_type

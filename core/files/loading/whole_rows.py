@@ -1,4 +1,4 @@
-"""The batches of a load as whole rows in Arrow columns, which core/_ext/rows/arrow_writer encodes or inserts."""
+"""The batches of a load as whole rows in Arrow columns, which core/_ext/rows/arrow/writer encodes or inserts."""
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Sequence

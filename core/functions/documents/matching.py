@@ -1,13 +1,13 @@
 """document_matches(): a filter of the document frontend as a condition, which gives collections partial indexes.
 
-The filter is a tree of core/_ext/rows/matcher.pyx, encoded as a document.
+The filter is a tree of core/_ext/rows/documents/matcher.pyx, encoded as a document.
 """
 from __future__ import annotations
 
 from functools import lru_cache
 from typing import Any
 
-from phantomdb.core._ext.rows.matcher import Matcher
+from phantomdb.core._ext.rows.documents.matcher import Matcher
 from phantomdb.core._ext.values.document import decode, encode
 from phantomdb.core.functions.registry import FunctionKind, Overload, register
 from phantomdb.core.values import ANY, BOOL, BYTES, JSON, JSON_NULL

@@ -12,7 +12,7 @@ from phantomdb.core.errors.statements import CardinalityViolation
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.tables.rules import TableRules
 

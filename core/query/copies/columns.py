@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.rows.arrow_reader import FROM_IDENTITY, ArrowColumn, ArrowReader
+from phantomdb.core._ext.rows.arrow.reader import FROM_IDENTITY, ArrowColumn, ArrowReader
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.keys import ID_BYTES
 from phantomdb.core.errors import InvalidArgument
@@ -18,7 +18,7 @@ from phantomdb.core.values import BYTES, Kind, Type
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core._ext.storage.scan import Scan
+    from phantomdb.core._ext.storage.cursors.scan import Scan
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.planning.figures import TableFigures
     from phantomdb.core.tables.layout import TableLayout

@@ -20,7 +20,7 @@ from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values.time_zones import zone_named
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function, Table, Trigger
     from phantomdb.core.context import Configuration

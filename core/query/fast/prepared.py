@@ -24,7 +24,7 @@ from phantomdb.core.query.rows.executor import RowPlan
 from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.changes.programs import ChangeProgram
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.fast.statements import FastStatement

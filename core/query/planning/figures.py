@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.row_reads import sample_rows
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import ColumnStatistics, Table
 from phantomdb.core.errors import GroupUnavailable

@@ -44,7 +44,7 @@ from phantomdb.core.query.rows.parts import (
 from phantomdb.core.values.ordering import compared_by
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.figures import TableFigures
 

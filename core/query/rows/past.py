@@ -19,7 +19,7 @@ from phantomdb.core.query.past import begin_at, past_timestamp
 from phantomdb.core.query.rows.parts import Assembly, NotForRows, PhysicalNode, Preparer
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 
 def scan(preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression],

@@ -19,7 +19,7 @@ from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation, KeyTr
 from phantomdb.core.tables.temporary import TemporaryObjects
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table

@@ -3,14 +3,14 @@
     a table                what fits EAGER_BYTES is read at once
     a stream               all else is read while its reader asks for it, a batch at a time
 
-core/_ext/rows/arrow_reader decodes rows without the GIL.
+core/_ext/rows/arrow/reader decodes rows without the GIL.
 """
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.arrow_reader import FROM_KEY, FROM_RECORD, FROM_ROW_KEY, ArrowColumn, ArrowReader
+from phantomdb.core._ext.rows.arrow.reader import FROM_KEY, FROM_RECORD, FROM_ROW_KEY, ArrowColumn, ArrowReader
 from phantomdb.core._ext.values.field_path import FieldPath
 from phantomdb.core.catalog.keys import ID_BYTES
 from phantomdb.core.errors import InvalidArgument

@@ -19,7 +19,7 @@ from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.tree import Edit
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.files import FileSystem
+    from phantomdb.core._ext.storage.disk.files import FileSystem
 
 # The keyspaces that mean nothing outside their cluster: docs/formats-spread.md.
 OF_THE_CLUSTER: Final = b"hlmoprsx"

@@ -15,7 +15,7 @@ from phantomdb.core._ext.spread.batches import (
     writes_of,
 )
 from phantomdb.core._ext.spread.placement import Rule, divide
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.storage.spread.messages import (
     BY_RANGES,

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Literal
 from phantomdb.core._ext.spread.batches import encode, encode_range, loaded
 from phantomdb.core._ext.spread.placer import Placer, SmallCommit
 from phantomdb.core._ext.spread.state import leads, note_conflict, set_routing
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.spread.commits import Claimed, Coordinated, Division, blind_work
 from phantomdb.core.storage.spread.fetching import Fetchers, Fetching

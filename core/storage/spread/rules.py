@@ -16,7 +16,7 @@ from phantomdb.core._ext.spread.placement import Rule
 from phantomdb.core._ext.spread.state import may_be_ruled, newest_snapshot, rules_state, set_rules
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.spread.router import ALL_TREES, TREE_COUNT
 

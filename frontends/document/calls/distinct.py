@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from phantomdb.core._ext.rows.document_rows import ROWS
-from phantomdb.core._ext.rows.document_scan import DocumentScan
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.rows.documents.rows import ROWS
+from phantomdb.core._ext.rows.documents.scan import DocumentScan
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.tables.index_layout import ID_BYTES, IndexLayout, after
 from phantomdb.frontends.document.sorting import path_values

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.rows.document_rows import DOCUMENTS, ROWS
-from phantomdb.core._ext.rows.document_writer import DocumentWriter
+from phantomdb.core._ext.rows.documents.rows import DOCUMENTS, ROWS
+from phantomdb.core._ext.rows.documents.writer import DocumentWriter
 from phantomdb.core._ext.rows.writes import begin
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.frontends.document.calls.limits import check_of
@@ -23,7 +23,7 @@ from phantomdb.plugin.catalog import IndexState
 from phantomdb.plugin.fast import STALE, FastChange, RunCounter
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.plugin.catalog import Catalog, Table
     from phantomdb.plugin.sessions import Session
 

@@ -1,4 +1,4 @@
-"""Checks a filter of MongoDB, and compiles it to the tree that core/_ext/rows/matcher.pyx runs.
+"""Checks a filter of MongoDB, and compiles it to the tree that core/_ext/rows/documents/matcher.pyx runs.
 
     compile_filter({"age": {"$gte": 18}, "tags": "red"})  ->  Filter: tree, matcher, conjuncts, equalities
 

@@ -33,7 +33,7 @@ from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import ANY
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 
 Sort = Sequence[tuple[str, int]]
 _OPERATORS = {"eq": "=", "missing": "=", "in": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Any
 from bson import ObjectId
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.document_rows import COUNT, ROWS
-from phantomdb.core._ext.rows.document_scan import DocumentScan
+from phantomdb.core._ext.rows.documents.rows import COUNT, ROWS
+from phantomdb.core._ext.rows.documents.scan import DocumentScan
 from phantomdb.core._ext.rows.row_changes import require_unchanged
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.tables.writer import TableWriter
 from phantomdb.frontends.document import values
@@ -37,8 +37,8 @@ from phantomdb.plugin.errors import IntegrityViolation, PhantomError, RowNotWant
 from phantomdb.plugin.rows import Row, RowStatement, RowTransaction, utc_now
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.document_writer import DocumentWriter
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.rows.documents.writer import DocumentWriter
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.plugin.sessions import QueryEngine
 
 FIRST_BATCH = 20                         # documents read at once: few at first, then more

@@ -3,7 +3,7 @@ from collections.abc import Callable
 from typing import Any, TypeAlias
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.protocol._ext.messagepack import Codec
 from phantomdb.protocol._ext.quick_answers import QuickAnswers
 

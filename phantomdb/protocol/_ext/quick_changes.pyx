@@ -17,11 +17,11 @@ from phantomdb.core._ext.storage.engine cimport Engine, Validation
 from phantomdb.core._ext.storage.hashing cimport key_hash, slot_of_hash
 from phantomdb.core._ext.storage.keyspace cimport Payload, payload_add, read_key
 from phantomdb.core._ext.storage.platform cimport load_u64
-from phantomdb.core._ext.storage.read_set cimport (ReadSet, read_set_add_key, read_set_free, read_set_key,
-                                                   read_set_new)
+from phantomdb.core._ext.storage.transactions.read_set cimport (ReadSet, read_set_add_key, read_set_free, read_set_key,
+                                                                read_set_new)
 from phantomdb.core._ext.storage.spread cimport PLACED_PREFIX
 from phantomdb.core._ext.storage.status cimport BUSY, CONFLICT, raise_status
-from phantomdb.core._ext.storage.transaction cimport TransactionCore
+from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .messagepack cimport Codec, put_int, put_list
 from .quick_answers cimport QuickAnswers

@@ -10,7 +10,7 @@ from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.core.support.cancellation import Cancellation

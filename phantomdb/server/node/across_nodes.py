@@ -18,7 +18,7 @@ from phantomdb.core.errors import CommitUnknown, PhantomError
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.tasks import Future
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.spread.router import Work
     from phantomdb.server.cluster.member import Member
 

@@ -15,14 +15,14 @@ from contextlib import suppress
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.storage.transaction import finish_commits
+from phantomdb.core._ext.storage.transactions.transaction import finish_commits
 from phantomdb.protocol.answers import Failure, Rows
 from phantomdb.protocol.errors import described
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Engine
-    from phantomdb.core._ext.storage.replication import Replica
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.replicas.replication import Replica
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.fast.statements import FastChange
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol._ext.quick_answers import QuickAnswers

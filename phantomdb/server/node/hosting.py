@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from phantomdb.core._ext.storage.open_commits import end_commit, log_commit
+from phantomdb.core._ext.storage.transactions.open_commits import end_commit, log_commit
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
 from phantomdb.core.support.cancellation import Cancellation
@@ -16,7 +16,7 @@ from phantomdb.server.node.changes import DeferredCommit
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.frontends.interfaces import RequestKind, Scram
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term

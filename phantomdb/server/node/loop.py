@@ -19,7 +19,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.storage.files import forbid_disk_reads
+from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend
 from phantomdb.core.frontends.interfaces import FIRST_BYTES, HostedFrontend

@@ -12,7 +12,7 @@ import copy
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
-from phantomdb.core._ext.rows.document_rows import STALE
+from phantomdb.core._ext.rows.documents.rows import STALE
 from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core._ext.rows.writes import fence
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, VERSION_KEY
@@ -27,7 +27,7 @@ from phantomdb.server.node.changes import run_deferred
 from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.protocol._ext.quick_answers import QuickAnswers
     from phantomdb.server.node.placement import Placement
     from phantomdb.server.node.server_state import ServerState

@@ -20,7 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import CommitUnknown, InvalidArgument, NotLeader, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
 from phantomdb.protocol.answers import Documents, Rows, State, Wire
@@ -28,7 +28,7 @@ from phantomdb.protocol.errors import STATE_LOST, AnswerLost
 from phantomdb.protocol.values import codec, packed, unpacked
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.database import Database
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term

@@ -15,7 +15,7 @@ from bisect import bisect_left
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict, SnapshotTooOld
 from phantomdb.protocol.errors import AnswerLost
 from phantomdb.protocol.values import packed

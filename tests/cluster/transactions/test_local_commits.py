@@ -20,7 +20,7 @@ from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.local_commits import Done, LocalCommits
 from phantomdb.core._ext.spread.placer import SmallCommit
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.node.peer import Peer

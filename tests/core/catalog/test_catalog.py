@@ -10,7 +10,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog import storage
 from phantomdb.core.catalog.catalog import MAIN_ID, PUBLIC_ID, Catalog
 from phantomdb.core.catalog.constraints import ForeignKeyDefinition, KeyDefinition, add_constraint, drop_constraint

@@ -14,7 +14,12 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.compaction import (
+from phantomdb.core._ext.storage.disk.files import BridgedFileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
+from phantomdb.core._ext.storage.probes.value_log import ValueLogProbe
+from phantomdb.core._ext.storage.sstable.table import TableCacheHandle, TableHandle
+from phantomdb.core._ext.storage.sstable.writer import write_table
+from phantomdb.core._ext.storage.tree.compaction import (
     Cancel,
     CompactionCancelled,
     CompactionResult,
@@ -22,12 +27,7 @@ from phantomdb.core._ext.storage.compaction import (
     ValueLogHandle,
     write_tables,
 )
-from phantomdb.core._ext.storage.files import BridgedFileSystem, PosixFileSystem
-from phantomdb.core._ext.storage.memtable import MemtableHandle
-from phantomdb.core._ext.storage.retention import Retention, joined_tombstones
-from phantomdb.core._ext.storage.table import TableCacheHandle, TableHandle
-from phantomdb.core._ext.storage.table_writer import write_table
-from phantomdb.core._ext.storage.value_probe import ValueLogProbe
+from phantomdb.core._ext.storage.tree.retention import Retention, joined_tombstones
 from phantomdb.core.errors import InvalidArgument, StorageError
 from phantomdb.core.filesystems import FaultyFileSystem
 from phantomdb.core.storage.memory_disk import MemoryFileSystem

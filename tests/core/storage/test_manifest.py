@@ -14,7 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.files import CREATE, BridgedFileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.disk.files import CREATE, BridgedFileSystem, PosixFileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core.errors import (
     CorruptionError,

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core._ext.storage.files import BridgedFileSystem
-from phantomdb.core._ext.storage.table_salvage import find_block, unpack_block, unpack_piece
-from phantomdb.core._ext.storage.table_writer import write_table
+from phantomdb.core._ext.storage.disk.files import BridgedFileSystem
+from phantomdb.core._ext.storage.sstable.salvage import find_block, unpack_block, unpack_piece
+from phantomdb.core._ext.storage.sstable.writer import write_table
 from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.maintenance import RepairReport, repair, verify

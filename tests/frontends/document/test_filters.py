@@ -12,7 +12,7 @@ from bson import Binary, Decimal128, MaxKey, MinKey, ObjectId, Regex
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.rows.matcher import Matcher
+from phantomdb.core._ext.rows.documents.matcher import Matcher
 from phantomdb.core.errors import CorruptionError
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, DocumentError, InvalidRegex

@@ -9,7 +9,7 @@ from typing import Any
 import phantomdb
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core._ext.storage.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.filesystems import MemoryFileSystem
 
 SMALL: dict[str, Any] = {

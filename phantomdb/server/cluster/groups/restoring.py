@@ -15,7 +15,7 @@ from functools import partial
 
 from phantomdb.cluster.groups.map import PREFIX as NOTE_PREFIX
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, COUNTERS, ROWS_PREFIX, VERSION_KEY, after
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.database import Database

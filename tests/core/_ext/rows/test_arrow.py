@@ -15,7 +15,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core._ext.rows.arrow_reader import (
+from phantomdb.core._ext.rows.arrow.reader import (
     FROM_KEY,
     FROM_RECORD,
     FROM_ROW_KEY,
@@ -23,7 +23,7 @@ from phantomdb.core._ext.rows.arrow_reader import (
     ArrowReader,
     live_batch_count,
 )
-from phantomdb.core._ext.storage.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core._ext.values.document import decode, encode
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core._ext.values.record import RecordCodec

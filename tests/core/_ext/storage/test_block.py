@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from phantomdb.core import errors
-from phantomdb.core._ext.storage import block
+from phantomdb.core._ext.storage.sstable import block
 
 Entry = tuple[bytes, int, int, bytes]
 

@@ -14,10 +14,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.files import CREATE, BridgedFileSystem, FileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.disk.files import CREATE, BridgedFileSystem, FileSystem, PosixFileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core._ext.storage.log_probe import LogProbe
-from phantomdb.core._ext.storage.log_reader import LogFeed, LogSegment
+from phantomdb.core._ext.storage.log.reader import LogFeed, LogSegment
+from phantomdb.core._ext.storage.probes.log import LogProbe
 from phantomdb.core.errors import (
     CorruptionError,
     DatabaseClosed,

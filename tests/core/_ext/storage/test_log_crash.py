@@ -5,8 +5,8 @@ import random
 
 import pytest
 
-from phantomdb.core._ext.storage.files import BridgedFileSystem
-from phantomdb.core._ext.storage.log_probe import LogProbe
+from phantomdb.core._ext.storage.disk.files import BridgedFileSystem
+from phantomdb.core._ext.storage.probes.log import LogProbe
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.memory_disk import CrashMode
 

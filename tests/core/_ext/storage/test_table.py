@@ -15,12 +15,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from phantomdb.core import errors
-from phantomdb.core._ext.storage import frames, hashing
-from phantomdb.core._ext.storage.files import PosixFileSystem
-from phantomdb.core._ext.storage.table import TableCacheHandle, TableHandle
-from phantomdb.core._ext.storage.table_cursor import TableScan
-from phantomdb.core._ext.storage.table_file import TableFile
-from phantomdb.core._ext.storage.table_writer import write_table
+from phantomdb.core._ext.storage import hashing
+from phantomdb.core._ext.storage.disk.files import PosixFileSystem
+from phantomdb.core._ext.storage.sstable import frames
+from phantomdb.core._ext.storage.sstable.cursor import TableScan
+from phantomdb.core._ext.storage.sstable.file import TableFile
+from phantomdb.core._ext.storage.sstable.table import TableCacheHandle, TableHandle
+from phantomdb.core._ext.storage.sstable.writer import write_table
 
 PUT, DELETE, POINTER = 0, 1, 2
 NEWEST = 2**64 - 1

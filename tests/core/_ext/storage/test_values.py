@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.files import CREATE, WRITE, BridgedFileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.disk.files import CREATE, WRITE, BridgedFileSystem, PosixFileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core._ext.storage.value_file import ValueFile, unpack_pointer
-from phantomdb.core._ext.storage.value_probe import ValueLogProbe
+from phantomdb.core._ext.storage.probes.value_log import ValueLogProbe
+from phantomdb.core._ext.storage.value_log.file import ValueFile, unpack_pointer
 from phantomdb.core.errors import (
     CorruptionError,
     DatabaseClosed,

@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from phantomdb.core._ext.storage.hashing import slot_of
-from phantomdb.core._ext.storage.write_set import WriteSetProbe
+from phantomdb.core._ext.storage.transactions.write_set import WriteSetProbe
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
 
 PUT, DELETE, POINTER, RANGE_DELETE = range(4)

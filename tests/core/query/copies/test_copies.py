@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.rows.arrow_reader import FROM_IDENTITY, ArrowColumn, ArrowReader
+from phantomdb.core._ext.rows.arrow.reader import FROM_IDENTITY, ArrowColumn, ArrowReader
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.filesystems import MemoryFileSystem

@@ -12,7 +12,7 @@ import pytest
 
 import phantomdb
 import phantomdb.dbapi
-from phantomdb.core._ext.rows.arrow_reader import ArrowReader
+from phantomdb.core._ext.rows.arrow.reader import ArrowReader
 from phantomdb.core.errors.statements import NumericTooWide, StatementCancelled, StatementTimeout
 from phantomdb.core.query.vector import table_reading
 from phantomdb.core.query.vector.connections import Stream

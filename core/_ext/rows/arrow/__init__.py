@@ -1,0 +1,1 @@
+"""Rows to and from the columns of Arrow."""

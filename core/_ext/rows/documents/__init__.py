@@ -1,0 +1,1 @@
+"""Documents as rows: filters, indexes, scans, groups and writes."""

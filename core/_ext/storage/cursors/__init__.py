@@ -1,0 +1,1 @@
+"""Reading in key order: merging sources, choosing versions, gathering rows."""

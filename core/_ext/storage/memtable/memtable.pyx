@@ -1,0 +1,684 @@
+"""Memtable: the newest writes, in order, in one arena.
+
+A commit lands here once it is in the log; when the arena is full the whole memtable is written out
+as a sorted table and freed at once. Nothing is ever removed or moved in between, which is what lets
+readers go without locks: a node is complete before the one store that makes it reachable.
+
+    level 2  head ------------------> c ------------------> end
+    level 1  head ------> b --------> c ------> f --------> end
+    level 0  head -> a -> b --------> c -> d -> f --------> end       keys, ascending
+                     |    |           |    |    |
+                     7    4           9    3    2                     versions by timestamp, newest first
+                          1           8
+    slots    [..|head,tags|..] -> b -> f                              one chain for many keys
+
+Skip list: Pugh, "Skip lists: a probabilistic alternative to balanced trees", CACM 1990. One writer
+publishing by release stores is LevelDB's scheme. The hash table beside it makes a point read one
+probe, and a new version of a key that is here costs no more: no search, no copy of the key. A scan
+of the newest rows meets each key once, however often it was written.
+
+The same (key, timestamp) may be inserted twice: the later version replaces the earlier one. A cursor
+that is on the replaced version still continues with the same older version.
+"""
+cimport cython
+from libc.stdint cimport UINT32_MAX, UINT64_MAX, uint32_t, uint64_t
+from libc.stddef cimport size_t
+from libc.stdlib cimport calloc, free, malloc
+from libc.string cimport memcpy
+from posix.mman cimport (MADV_HUGEPAGE, MAP_ANONYMOUS, MAP_FAILED, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE,
+                         madvise, mmap, munmap)
+
+from ..census cimport MEMTABLE, MEMTABLE_CURSOR, count_birth, count_death
+from ..cursors.cursor cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, VersionRef
+from ..hashing cimport key_hash
+from .node cimport (HEIGHT_BITS, LINKS_BYTES, MAX_NODE_KEY_BYTES, Node, Version, node_at, node_bytes, node_has_key,
+                    node_height, node_key, node_key_size, node_precedes, version_above, version_at, version_bytes,
+                    version_depth, version_jump_from_above, version_kind, version_links, version_older, version_oldest,
+                    version_visible)
+from .sort cimport sort_nodes
+from ..platform cimport (HUGE_PAGE_BYTES, add_u32, load_ptr, load_u32, load_u64, prefetch, relaxed_u32, relaxed_u64,
+                         set_relaxed_u32, store_ptr, store_u32, store_u64, sub_u32)
+from ..status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
+
+cdef enum:
+    SLOT_RATIO_BYTES = 128           # bytes of arena per hash slot
+    MIN_SLOTS = 64
+    SMALL_ARENA_BYTES = 262144       # not worth a mapping of its own
+    LARGEST_ARENA_GIB = 24           # so that a version's depth fits its 30 bits
+    BUDGETED_LINKS = 2               # per node; the average height is 1.33
+    NEAR_LEVELS = 3                  # a search from the last inserted node climbs this far, then starts at the head
+
+cdef struct TombstoneArray:
+    TombstoneArray *older
+    RangeTombstone items[0]
+
+
+# Finds where the key belongs: before[level] = last node before it, returned = first node not before it
+# (0: none). The two are neighbours as this search saw them; reading before[0]'s link again could meet a
+# node inserted since.
+cdef inline uint32_t _search(const Memtable *memtable, const char *key, size_t key_size,
+                             uint32_t *before) noexcept nogil:
+    return _search_from(memtable, memtable.head, <int> load_u32(&memtable.height) - 1, key, key_size, before)
+
+
+# _search() starting at `current`, a node before the key that reaches `level`. before[] is already set above that level.
+cdef inline uint32_t _search_from(const Memtable *memtable, uint32_t current, int level, const char *key,
+                                  size_t key_size, uint32_t *before) noexcept nogil:
+    cdef uint32_t link, beyond = 0
+    cdef Node *node = node_at(memtable.arena, current)
+    cdef Node *candidate
+    while True:
+        link = load_u32(&node.next[level])
+        if link != beyond:           # `beyond` was compared one level up already
+            candidate = node_at(memtable.arena, link)
+            if level > 0:            # where the search goes when the candidate is too far
+                prefetch(node_at(memtable.arena, relaxed_u32(&node.next[level - 1])))
+            prefetch(node_at(memtable.arena, relaxed_u32(&candidate.next[level])))
+            if node_precedes(candidate, key, key_size):
+                node = candidate
+                current = link
+                continue
+            beyond = link
+        before[level] = current
+        if level == 0:
+            return beyond
+        level -= 1
+
+
+# ---- lifetime
+
+cdef Memtable *memtable_new(uint64_t capacity) noexcept nogil:
+    cdef Memtable *memtable
+    cdef uint64_t slot_count = MIN_SLOTS
+    if capacity < MEMTABLE_MIN_CAPACITY:
+        capacity = MEMTABLE_MIN_CAPACITY
+    if capacity > (<uint64_t> LARGEST_ARENA_GIB) << 30:
+        capacity = (<uint64_t> LARGEST_ARENA_GIB) << 30
+    while slot_count * SLOT_RATIO_BYTES < capacity:
+        slot_count *= 2
+    memtable = <Memtable *> calloc(1, sizeof(Memtable))
+    if memtable == NULL:
+        return NULL
+    if not _map_arena(memtable, capacity):
+        free(memtable)
+        return NULL
+    memtable.references = 1
+    memtable.capacity = capacity
+    memtable.slots = <uint64_t *> memtable.arena
+    memtable.slot_mask = <uint32_t> (slot_count - 1)
+    memtable.head = <uint32_t> slot_count
+    memtable.used = ((<uint64_t> memtable.head) << 3) + node_bytes(MEMTABLE_MAX_HEIGHT, 0)
+    memtable.height = 1
+    memtable.min_ts = UINT64_MAX
+    memtable.random_state = <uint64_t> 0x9E3779B97F4A7C15
+    node_at(memtable.arena, memtable.head).shape = MEMTABLE_MAX_HEIGHT
+    count_birth(MEMTABLE)
+    return memtable
+
+
+# Zeroed memory that costs nothing until it is touched.
+cdef bint _map_arena(Memtable *memtable, uint64_t capacity) noexcept nogil:
+    cdef void *mapping
+    if capacity <= SMALL_ARENA_BYTES:
+        memtable.arena = <char *> calloc(1, capacity + KEY_SLACK_BYTES)
+        return memtable.arena != NULL
+    mapping = mmap(NULL, capacity + KEY_SLACK_BYTES, PROT_READ | PROT_WRITE,
+                   MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0)
+    if mapping == MAP_FAILED:
+        return False
+    memtable.arena = <char *> mapping
+    memtable.map_bytes = capacity + KEY_SLACK_BYTES
+    if capacity >= 2 * HUGE_PAGE_BYTES:
+        madvise(mapping, memtable.map_bytes, MADV_HUGEPAGE)      # advice only: fewer faults and TLB misses
+    return True
+
+
+cdef Memtable *memtable_retain(Memtable *memtable) noexcept nogil:
+    add_u32(&memtable.references, 1)
+    return memtable
+
+
+cdef void memtable_release(Memtable *memtable) noexcept nogil:
+    cdef TombstoneArray *array
+    cdef TombstoneArray *older
+    cdef uint32_t i
+    if memtable == NULL or sub_u32(&memtable.references, 1) != 1:
+        return
+    for i in range(memtable.tombstone_count):
+        free(memtable.tombstones[i].start)
+    array = <TombstoneArray *> memtable.tombstone_arrays
+    while array != NULL:
+        older = array.older
+        free(array)
+        array = older
+    if memtable.map_bytes:
+        munmap(memtable.arena, memtable.map_bytes)
+    else:
+        free(memtable.arena)
+    free(memtable)
+    count_death(MEMTABLE)
+
+
+# ---- writing
+
+cdef size_t memtable_entry_bytes(size_t key_size, size_t value_size) noexcept nogil:
+    return node_bytes(BUDGETED_LINKS, key_size + 7) + LINKS_BYTES + version_bytes(value_size)
+
+
+# A quarter of the nodes reach each next level. The total of all heights never exceeds BUDGETED_LINKS per node.
+cdef inline uint32_t _random_height(Memtable *memtable) noexcept nogil:
+    cdef uint64_t x = memtable.random_state      # xorshift64*, Marsaglia 2003 / Vigna 2016
+    cdef uint32_t height = 1
+    x ^= x >> 12
+    x ^= x << 25
+    x ^= x >> 27
+    memtable.random_state = x
+    x = (x * <uint64_t> 0x2545F4914F6CDD1D) >> 32
+    memtable.links_left += BUDGETED_LINKS
+    while height < MEMTABLE_MAX_HEIGHT and (x & 3) == 0 and height < memtable.links_left:
+        height += 1
+        x >>= 2
+    memtable.links_left -= height
+    return height
+
+
+cdef inline uint64_t _tag(uint64_t hash_value) noexcept nogil:       # the key's bit in a slot
+    return (<uint64_t> 1) << (32 + ((hash_value >> 32) & 31))
+
+
+cdef inline uint64_t *_slot(const Memtable *memtable, uint64_t hash_value) noexcept nogil:
+    return &memtable.slots[<uint32_t> hash_value & memtable.slot_mask]
+
+
+# The node of a key, or NULL. `chain` is the content of the key's slot.
+cdef inline Node *_find(const Memtable *memtable, uint64_t chain, const char *key, size_t key_size,
+                        uint64_t hash_value) noexcept nogil:
+    cdef uint32_t link = <uint32_t> chain
+    cdef Node *node
+    if chain & _tag(hash_value):
+        while link:
+            node = node_at(memtable.arena, link)
+            if node_has_key(node, key, key_size):
+                return node
+            link = load_u32(&node.hash_next)
+    return NULL
+
+
+# _search() for the writer, with its splice in `before`. Keys that arrive in order belong near the last inserted node,
+# so the search starts there, climbs a few levels and descends again.
+cdef inline uint32_t _search_near(const Memtable *memtable, const char *key, size_t key_size,
+                                  uint32_t *before) noexcept nogil:
+    cdef int level = 0
+    cdef uint32_t after
+    if memtable.last == 0 or not node_precedes(node_at(memtable.arena, memtable.last), key, key_size):
+        return _search(memtable, key, key_size, before)
+    while level <= NEAR_LEVELS and level < <int> memtable.height:
+        after = relaxed_u32(&node_at(memtable.arena, before[level]).next[level])
+        if after == 0 or not node_precedes(node_at(memtable.arena, after), key, key_size):
+            return after if level == 0 else _search_from(memtable, before[level - 1], level - 1, key, key_size, before)
+        level += 1
+    return _search(memtable, key, key_size, before)
+
+
+# Puts the node into the skip list.
+cdef inline void _link(Memtable *memtable, Node *node, uint32_t link) noexcept nogil:
+    cdef uint32_t *before = memtable.splice
+    cdef uint32_t height = node_height(node)
+    cdef uint32_t level
+    cdef Node *neighbour
+    _search_near(memtable, node_key(node), node_key_size(node), before)
+    if height > memtable.height:
+        for level in range(memtable.height, height):
+            before[level] = memtable.head
+        store_u32(&memtable.height, height)      # a reader that sees it early finds the head's links empty
+    for level in range(height):      # bottom up: a reader that arrives on a level follows that link or a lower one
+        neighbour = node_at(memtable.arena, before[level])
+        set_relaxed_u32(&node.next[level], relaxed_u32(&neighbour.next[level]))
+        store_u32(&neighbour.next[level], link)
+        before[level] = link
+    memtable.last = link
+
+
+cdef inline void _write_version(Memtable *memtable, uint32_t link, uint64_t ts, uint32_t depth_and_kind,
+                                const char *value, size_t value_size) noexcept nogil:
+    cdef Version *version = version_at(memtable.arena, link)
+    version.ts = ts
+    version.value_size = <uint32_t> value_size
+    version.depth_and_kind = depth_and_kind
+    if value_size:
+        memcpy(version + 1, value, value_size)
+    store_u64(&memtable.entry_count, memtable.entry_count + 1)
+    _widen_ts_range(memtable, ts)
+
+
+# Adds a newest version to a key's node.
+cdef int _push_version(Memtable *memtable, Node *node, uint64_t ts, int kind, const char *value,
+                       size_t value_size) noexcept nogil:
+    cdef const char *arena = memtable.arena
+    cdef uint32_t link = <uint32_t> (memtable.used >> 3), older = node.newest, depth = 0
+    cdef size_t size = version_bytes(value_size)
+    if version_at(arena, older).ts > ts:
+        return fail(INVALID, "the memtable has a newer version of this key", NULL, <uint64_t> NO_OFFSET)
+    if version_at(arena, older).ts == ts:
+        older = version_older(arena, older)
+    if older:
+        size += LINKS_BYTES
+    if size > memtable.capacity - memtable.used:
+        return _fail_full()
+    if older:
+        link += LINKS_BYTES >> 3
+        depth = version_depth(version_at(arena, older)) + 1
+        version_links(version_at(arena, link)).older = older
+        version_links(version_at(arena, link)).jump = version_jump_from_above(arena, older)
+    _write_version(memtable, link, ts, depth << 2 | <uint32_t> kind, value, value_size)
+    store_u64(&memtable.used, memtable.used + size)
+    store_u32(&node.newest, link)
+    return OK
+
+
+cdef int _fail_full() noexcept nogil:
+    return fail(TOO_LARGE, "the entry does not fit into the memtable", NULL, <uint64_t> NO_OFFSET)
+
+
+cdef int memtable_insert(Memtable *memtable, const char *key, size_t key_size, uint64_t hash_value, uint64_t ts,
+                         int kind, const char *value, size_t value_size) noexcept nogil:
+    cdef uint64_t *slot = _slot(memtable, hash_value)
+    cdef uint64_t chain = relaxed_u64(slot)
+    cdef uint32_t link = <uint32_t> (memtable.used >> 3), height
+    cdef size_t size
+    cdef Node *node
+    if key_size > MAX_NODE_KEY_BYTES or value_size > UINT32_MAX:
+        return fail(TOO_LARGE, "a key or value is too large for a memtable", NULL, <uint64_t> NO_OFFSET)
+    node = _find(memtable, chain, key, key_size, hash_value)
+    if node != NULL:
+        return _push_version(memtable, node, ts, kind, value, value_size)
+    height = _random_height(memtable)
+    size = node_bytes(height, key_size)
+    if size + version_bytes(value_size) > memtable.capacity - memtable.used:
+        return _fail_full()
+    node = node_at(memtable.arena, link)
+    node.newest = link + <uint32_t> (size >> 3)
+    node.shape = <uint32_t> key_size << HEIGHT_BITS | height
+    memcpy(<char *> node_key(node), key, key_size)
+    _write_version(memtable, node.newest, ts, <uint32_t> kind, value, value_size)
+    store_u64(&memtable.used, memtable.used + size + version_bytes(value_size))
+    memtable.key_count += 1
+    if memtable.deferred:            # append to level 0, in order of arrival
+        node_at(memtable.arena, memtable.last).next[0] = link
+        memtable.last = link
+    else:
+        _link(memtable, node, link)
+    set_relaxed_u32(&node.hash_next, <uint32_t> chain)
+    store_u64(slot, (chain & ~(<uint64_t> UINT32_MAX)) | _tag(hash_value) | link)
+    return OK
+
+
+cdef inline void _widen_ts_range(Memtable *memtable, uint64_t ts) noexcept nogil:
+    if ts < memtable.min_ts:
+        memtable.min_ts = ts
+    if ts > memtable.max_ts:
+        store_u64(&memtable.max_ts, ts)
+
+
+# Readers load the count, then the array, so their array has at least that many entries; entries never change. An array
+# with room can therefore be appended to in place. A full one is copied to one twice as large.
+cdef int memtable_add_tombstone(Memtable *memtable, const char *start, size_t start_size, const char *stop,
+                                size_t stop_size, uint64_t ts) noexcept nogil:
+    cdef TombstoneArray *array
+    cdef RangeTombstone *item
+    cdef uint32_t count = memtable.tombstone_count
+    cdef uint32_t capacity = 2 * count if count else 4
+    cdef char *keys
+    if start_size > UINT32_MAX or stop_size > UINT32_MAX:
+        return fail(TOO_LARGE, "a key of 4 GiB or more", NULL, <uint64_t> NO_OFFSET)
+    keys = <char *> malloc(start_size + stop_size + 1)
+    if keys == NULL:
+        return fail(NO_MEMORY, NULL, NULL, <uint64_t> NO_OFFSET)
+    if count == memtable.tombstone_capacity:
+        array = <TombstoneArray *> malloc(sizeof(TombstoneArray) + capacity * sizeof(RangeTombstone))
+        if array == NULL:
+            free(keys)
+            return fail(NO_MEMORY, NULL, NULL, <uint64_t> NO_OFFSET)
+        array.older = <TombstoneArray *> memtable.tombstone_arrays
+        if count:
+            memcpy(array.items, memtable.tombstones, count * sizeof(RangeTombstone))
+        memtable.tombstone_arrays = array
+        memtable.tombstone_capacity = capacity
+        store_ptr(<void **> &memtable.tombstones, array.items)
+    memcpy(keys, start, start_size)
+    memcpy(keys + start_size, stop, stop_size)
+    item = &memtable.tombstones[count]
+    item.start = keys
+    item.start_size = <uint32_t> start_size
+    item.stop = keys + start_size
+    item.stop_size = <uint32_t> stop_size
+    item.ts = ts
+    store_u32(&memtable.tombstone_count, count + 1)
+    _widen_ts_range(memtable, ts)
+    return OK
+
+
+# ---- point reads
+
+cdef void memtable_prefetch(Memtable *memtable, uint64_t hash_value) noexcept nogil:
+    prefetch(_slot(memtable, hash_value))
+
+
+cdef int memtable_get(Memtable *memtable, const char *key, size_t key_size, uint64_t hash_value,
+                      uint64_t snapshot, VersionRef *out) noexcept nogil:
+    cdef const Node *node = _find(memtable, load_u64(_slot(memtable, hash_value)), key, key_size, hash_value)
+    cdef const Version *version
+    cdef uint32_t link
+    if node == NULL:
+        return 0
+    link = version_visible(memtable.arena, load_u32(&node.newest), snapshot)
+    if link == 0:
+        return 0
+    version = version_at(memtable.arena, link)
+    out.kind = version_kind(version)
+    out.ts = version.ts
+    out.value = <const char *> (version + 1)
+    out.value_size = version.value_size
+    return 1
+
+
+# ---- loading without order
+
+cdef int memtable_defer_order(Memtable *memtable) noexcept nogil:
+    memtable.deferred = True
+    memtable.last = _last_node(memtable)
+    return OK
+
+
+cdef int memtable_restore_order(Memtable *memtable) noexcept nogil:
+    cdef size_t count = memtable.key_count
+    cdef uint32_t *links = <uint32_t *> malloc((count + 1) * sizeof(uint32_t))
+    cdef int status
+    if links == NULL:
+        return fail(NO_MEMORY, NULL, NULL, <uint64_t> NO_OFFSET)
+    status = sort_nodes(memtable.arena, node_at(memtable.arena, memtable.head).next[0], count, links)
+    if status == OK:
+        _link_all(memtable, links, count)
+        memtable.deferred = False
+    free(links)
+    return status
+
+
+# Relinks all levels, from front to back.
+cdef void _link_all(Memtable *memtable, const uint32_t *links, size_t count) noexcept nogil:
+    cdef uint32_t *before = memtable.splice
+    cdef uint32_t level
+    cdef size_t i
+    cdef Node *node
+    for level in range(MEMTABLE_MAX_HEIGHT):
+        before[level] = memtable.head
+    for i in range(count):
+        if i + 8 < count:
+            prefetch(node_at(memtable.arena, links[i + 8]))
+        node = node_at(memtable.arena, links[i])
+        for level in range(node_height(node)):
+            store_u32(&node_at(memtable.arena, before[level]).next[level], links[i])
+            before[level] = links[i]
+        if node_height(node) > memtable.height:
+            store_u32(&memtable.height, node_height(node))
+    for level in range(MEMTABLE_MAX_HEIGHT):
+        store_u32(&node_at(memtable.arena, before[level]).next[level], 0)
+    memtable.last = links[count - 1] if count else 0
+
+
+# ---- cursors
+
+cdef struct NodeCursor:
+    Cursor base                      # first, so that a NodeCursor is a Cursor
+    Memtable *memtable
+    uint32_t current                 # the node; 0: on no entry
+    uint32_t version
+
+
+# Positions the cursor on a version of a node; node 0 is the end.
+cdef inline int _show(NodeCursor *cursor, uint32_t current, uint32_t link) noexcept nogil:
+    cdef const Node *node
+    cdef const Version *version
+    cursor.current = current
+    if current == 0:
+        return 0
+    node = node_at(cursor.memtable.arena, current)
+    version = version_at(cursor.memtable.arena, link)
+    cursor.version = link
+    cursor.base.key = node_key(node)
+    cursor.base.key_size = <uint32_t> node_key_size(node)
+    cursor.base.value = <const char *> (version + 1)
+    cursor.base.value_size = version.value_size
+    cursor.base.ts = version.ts
+    cursor.base.kind = version_kind(version)
+    return 1
+
+
+cdef inline int _show_newest(NodeCursor *cursor, uint32_t current) noexcept nogil:
+    return _show(cursor, current, load_u32(&node_at(cursor.memtable.arena, current).newest) if current else 0)
+
+
+# For backward moves: `current` may be the head, which is not an entry.
+cdef inline int _show_oldest(NodeCursor *cursor, uint32_t current) noexcept nogil:
+    if current == cursor.memtable.head:
+        return _show(cursor, 0, 0)
+    return _show(cursor, current, version_oldest(cursor.memtable.arena,
+                                                 load_u32(&node_at(cursor.memtable.arena, current).newest)))
+
+
+cdef int _seek_first(Cursor *self) noexcept nogil:
+    cdef NodeCursor *cursor = <NodeCursor *> self
+    return _show_newest(cursor, load_u32(&node_at(cursor.memtable.arena, cursor.memtable.head).next[0]))
+
+
+# Returns the head if the memtable is empty.
+cdef uint32_t _last_node(const Memtable *memtable) noexcept nogil:
+    cdef uint32_t current = memtable.head, link
+    cdef int level = <int> load_u32(&memtable.height) - 1
+    while level >= 0:
+        link = load_u32(&node_at(memtable.arena, current).next[level])
+        if link:
+            current = link
+        else:
+            level -= 1
+    return current
+
+
+cdef int _seek_last(Cursor *self) noexcept nogil:
+    cdef NodeCursor *cursor = <NodeCursor *> self
+    return _show_oldest(cursor, _last_node(cursor.memtable))
+
+
+cdef int _seek(Cursor *self, const char *key, size_t key_size) noexcept nogil:
+    cdef uint32_t before[MEMTABLE_MAX_HEIGHT]
+    cdef NodeCursor *cursor = <NodeCursor *> self
+    return _show_newest(cursor, _search(cursor.memtable, key, key_size, before))
+
+
+cdef int _seek_before(Cursor *self, const char *key, size_t key_size) noexcept nogil:
+    cdef uint32_t before[MEMTABLE_MAX_HEIGHT]
+    cdef NodeCursor *cursor = <NodeCursor *> self
+    _search(cursor.memtable, key, key_size, before)
+    return _show_oldest(cursor, before[0])
+
+
+cdef int _next_key(Cursor *self) noexcept nogil:
+    cdef NodeCursor *cursor = <NodeCursor *> self
+    cdef const char *arena = cursor.memtable.arena
+    cdef const Node *node
+    cdef uint32_t link
+    if cursor.current == 0:
+        return 0
+    link = load_u32(&node_at(arena, cursor.current).next[0])
+    if link:                         # two steps ahead: a node, and the version of the node before it
+        node = node_at(arena, relaxed_u32(&node_at(arena, link).next[0]))
+        prefetch(version_at(arena, relaxed_u32(&node.newest)))
+        prefetch(node_at(arena, relaxed_u32(&node.next[0])))
+    return _show_newest(cursor, link)
+
+
+cdef int _next(Cursor *self) noexcept nogil:
+    cdef NodeCursor *cursor = <NodeCursor *> self
+    cdef uint32_t older
+    if cursor.current == 0:
+        return 0
+    older = version_older(cursor.memtable.arena, cursor.version)
+    return _show(cursor, cursor.current, older) if older else _next_key(self)
+
+
+# Links only lead to older versions and later keys, so this searches from the newest version or from the head.
+cdef int _previous(Cursor *self) noexcept nogil:
+    cdef NodeCursor *cursor = <NodeCursor *> self
+    cdef const char *arena = cursor.memtable.arena
+    cdef uint32_t newest
+    if cursor.current == 0:
+        return 0
+    newest = load_u32(&node_at(arena, cursor.current).newest)
+    if version_at(arena, newest).ts <= self.ts:
+        return _seek_before(self, self.key, self.key_size)
+    return _show(cursor, cursor.current, version_above(arena, newest, self.ts))
+
+
+cdef void _free(Cursor *self) noexcept nogil:
+    memtable_release((<NodeCursor *> self).memtable)
+    free(self)
+    count_death(MEMTABLE_CURSOR)
+
+
+cdef Cursor *memtable_cursor(Memtable *memtable) noexcept nogil:
+    cdef NodeCursor *cursor = <NodeCursor *> calloc(1, sizeof(NodeCursor))
+    if cursor == NULL:
+        return NULL
+    cursor.memtable = memtable_retain(memtable)
+    cursor.base.seek_first = _seek_first
+    cursor.base.seek_last = _seek_last
+    cursor.base.seek = _seek
+    cursor.base.seek_before = _seek_before
+    cursor.base.next = _next
+    cursor.base.next_key = _next_key
+    cursor.base.previous = _previous
+    cursor.base.free = _free
+    count_birth(MEMTABLE_CURSOR)
+    return &cursor.base
+
+
+# ---- Python interface
+
+@cython.final
+cdef class MemtableHandle:
+    """A memtable seen from Python: for inspection and tests. One thread may write, any number may read."""
+
+    def __cinit__(self, uint64_t capacity):
+        self.memtable = memtable_new(capacity)
+        if self.memtable == NULL:
+            raise MemoryError
+
+    def __init__(self, uint64_t capacity):
+        """An empty memtable with an arena of `capacity` bytes (at least 4 KiB)."""
+
+    def __dealloc__(self):
+        memtable_release(self.memtable)
+
+    @staticmethod
+    cdef MemtableHandle wrap(Memtable *memtable):
+        cdef MemtableHandle handle = MemtableHandle.__new__(MemtableHandle, MEMTABLE_MIN_CAPACITY)
+        memtable_release(handle.memtable)
+        handle.memtable = memtable_retain(memtable)
+        return handle
+
+    def is_shared(self):
+        """Whether anything else refers to the memtable: a view, perhaps one that only a scan still holds."""
+        return relaxed_u32(&self.memtable.references) > 1
+
+    @property
+    def first_value_file(self):
+        """The smallest number of a value file that it points into; the largest possible number if there is none."""
+        return self.memtable.first_value_file
+
+    def insert(self, bytes key not None, uint64_t ts, int kind, bytes value not None):
+        """Add a version; LimitExceeded when the arena is full."""
+        cdef uint64_t hash_value = key_hash(<const char *> key, len(key))
+        cdef int status = memtable_insert(self.memtable, key, len(key), hash_value, ts, kind, value, len(value))
+        if status < 0:
+            raise_status(status)
+
+    def add_tombstone(self, bytes start not None, bytes stop not None, uint64_t ts):
+        """Add a range tombstone over [start, stop)."""
+        cdef int status = memtable_add_tombstone(self.memtable, start, len(start), stop, len(stop), ts)
+        if status < 0:
+            raise_status(status)
+
+    def get(self, bytes key not None, uint64_t snapshot):
+        """(kind, ts, value) of the newest version not after `snapshot`, or None."""
+        cdef VersionRef version
+        if not memtable_get(self.memtable, key, len(key), key_hash(<const char *> key, len(key)), snapshot, &version):
+            return None
+        return version.kind, version.ts, version.value[:version.value_size]
+
+    def scan(self, bytes start=None, bint reverse=False):
+        """All (key, ts, kind, value) from the first key >= `start`; reversed: from the last key < `start`."""
+        cdef Cursor *cursor = memtable_cursor(self.memtable)
+        cdef int status
+        if cursor == NULL:
+            raise MemoryError
+        if start is None:
+            status = cursor.seek_last(cursor) if reverse else cursor.seek_first(cursor)
+        elif reverse:
+            status = cursor.seek_before(cursor, start, len(start))
+        else:
+            status = cursor.seek(cursor, start, len(start))
+        entries = []
+        try:
+            while status == 1:
+                entries.append((cursor.key[:cursor.key_size], cursor.ts, cursor.kind, cursor.value[:cursor.value_size]))
+                status = cursor.previous(cursor) if reverse else cursor.next(cursor)
+        finally:
+            cursor.free(cursor)
+        return entries
+
+    def defer_order(self):
+        """Let inserts only append until `restore_order`; cursors and old snapshots cannot read it until then."""
+        memtable_defer_order(self.memtable)
+
+    def restore_order(self):
+        """Bring all entries into order after `defer_order`."""
+        cdef int status
+        with nogil:
+            status = memtable_restore_order(self.memtable)
+        if status < 0:
+            raise_status(status)
+
+    @property
+    def entry_count(self):
+        """Versions inserted (a repeated (key, ts) counts each time)."""
+        return load_u64(&self.memtable.entry_count)
+
+    @property
+    def used(self):
+        """Bytes of the arena handed out, hash table included."""
+        return load_u64(&self.memtable.used)
+
+    @property
+    def capacity(self):
+        """Bytes of the arena."""
+        return self.memtable.capacity
+
+    @property
+    def timestamps(self):
+        """(smallest, largest) timestamp of all versions and tombstones, or None."""
+        if self.memtable.min_ts > self.memtable.max_ts:
+            return None
+        return self.memtable.min_ts, load_u64(&self.memtable.max_ts)
+
+    @property
+    def tombstones(self):
+        """All range tombstones as (start, stop, ts), oldest first."""
+        cdef uint32_t count = load_u32(&self.memtable.tombstone_count)
+        cdef RangeTombstone *items = <RangeTombstone *> load_ptr(<void **> &self.memtable.tombstones)
+        return [(items[i].start[:items[i].start_size], items[i].stop[:items[i].stop_size], items[i].ts)
+                for i in range(count)]
+
+
+def entry_bytes(size_t key_size, size_t value_size):
+    """Upper bound of the arena bytes an entry takes."""
+    return memtable_entry_bytes(key_size, value_size)

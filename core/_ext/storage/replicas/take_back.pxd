@@ -1,0 +1,8 @@
+# Removes uncommitted entries from the memtables. See take_back.pyx.
+from libc.stdint cimport uint64_t
+
+from ..engine cimport Engine
+
+# Removes writes newer than `after` from all memtables. The caller holds the commit lock and has cut the log. After a
+# failure (NO_MEMORY) the view is unchanged.
+cdef int take_back(Engine engine, uint64_t after) noexcept nogil

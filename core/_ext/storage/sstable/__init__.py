@@ -1,0 +1,1 @@
+"""Sorted table files: their format, writer and readers, and the cache of their blocks."""

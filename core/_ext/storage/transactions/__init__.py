@@ -1,0 +1,1 @@
+"""Transactions: what they read, write and lock, and their validation."""

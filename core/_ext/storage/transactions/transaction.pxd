@@ -1,0 +1,62 @@
+# Transactions: reads at one snapshot, writes kept aside until commit.
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stddef cimport size_t
+
+from .claims cimport Claims
+from ..engine cimport Engine
+from ..keys cimport Key
+from .read_set cimport ReadSet
+from ..cursors.scan cimport Scan
+from .write_set cimport WriteSet
+
+cdef enum TransactionState:
+    TRANSACTION_OPEN = 0
+    TRANSACTION_COMMITTED = 1
+    TRANSACTION_ROLLED_BACK = 2
+
+cdef class TransactionCore:
+    cdef readonly Engine engine
+    cdef WriteSet *writes
+    cdef ReadSet *reads              # what the commit validates
+    cdef bint tracks_reads           # "serializable": every read is recorded; otherwise only those that ask for it
+    cdef uint64_t snapshot_ts
+    cdef uint64_t term               # Quorum.term at its start: it is lost when that term ends. 0: there was none
+    cdef uint64_t committed_ts       # 0 until committed
+    cdef int state
+    cdef Claims *claims              # at "read committed"; else NULL
+    cdef uint64_t settled            # the mark up to which the writes are claimed
+    cdef size_t settled_bytes        # their size in the payload
+    cdef bint has_read               # the snapshot may not move any more
+    cdef uint32_t value_turn         # from engine.begin_values(); 0: no writes yet
+    cdef public object routed        # where it has claims on other nodes; None: nowhere
+    cdef int start(self, bint serializable, uint64_t as_of) except -1
+    cdef bint start_again(self, bint serializable) except -1
+    cdef bint commit_now(self) except -1
+    cdef bint commit_by(self, object install) except -1
+    cdef bint is_routed(self) noexcept
+    cdef int log_quickly(self, uint64_t *end_lsn) noexcept nogil
+    cdef int require_open(self) except -1
+    cdef int remember_key(self, Key *key, uint64_t hash_value, uint32_t slot) except -1
+    cdef int add_write(self, uint8_t prefix, object key, object value) except -1
+    cdef int forget_reads(self) except -1
+    cdef bint move_snapshot(self) except -1
+    cdef int finish(self, int state) except -1
+    cdef int log_writes(self, bint may_wait, uint64_t *end_lsn) noexcept nogil
+
+cdef class TransactionKeySpace:
+    cdef TransactionCore core
+    cdef uint8_t prefix
+    cdef object read(self, object key, bint is_validated)
+    cdef int cover_own_writes(self, Key *low, Key *high) except -1
+
+cdef class TransactionScan:
+    cdef TransactionCore core
+    cdef Scan scan
+    cdef bytes hidden                # keeps the copied range deletes
+    cdef size_t range_index
+    cdef bint is_reverse
+    cdef bint is_tracked
+    cdef uint8_t prefix
+    cdef bytes far_bound            # where the scan ends if it is read to its end
+    cdef int widen(self, object key) except -1
+    cdef Scan read_all(self)

@@ -1,0 +1,690 @@
+"""Transactions: optimistic, validated at commit.
+
+    begin      snapshot s = newest visible timestamp
+    read       own write if there is one, else the committed version at s; the key or the range read is remembered
+    write      kept aside (write_set)
+    commit     under the commit lock, timestamp c: nothing that was read has a version in (s, c] -> log, memtable
+
+So a committed transaction could have run alone at c, where it would have read the same data (Kung and Robinson, "On
+optimistic methods for concurrency control", 1981, backward validation). Ranges are recorded as far as they were read,
+gaps included, so phantoms are conflicts too. With isolation "snapshot" only the written keys are validated (first
+committer wins), and write skew is possible. At "read committed" each statement has its own snapshot and is validated
+when it ends (`settle`); from then on, claims keep others from committing conflicting writes (claims.pxd).
+
+A transaction that only read needs no validation: it is serial at s.
+
+In a cluster a transaction belongs to the term in which it began, since the next leader knows nothing of its locks and
+claims. One that began on a follower, or that touches spread tables, is settled and committed by the engine's routing.
+"""
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stddef cimport size_t
+from libc.stdlib cimport free
+cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING
+from libc.string cimport memset
+
+from ..batch cimport Operation, operation_get
+from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
+from .claims cimport Claims, claims_new
+from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
+from ..engine cimport DURABILITY_COMMIT, Engine, Validation
+from ..cursors.gaps cimport gaps_clear
+from ..hashing cimport key_hash, slot_of_hash
+from ..keys cimport Key, PREFIX_BYTES, bound_build, key_build, key_free
+from ..keyspace cimport Payload, load_value, payload_add, read_key
+from ..limits cimport MAX_READ_BYTES, MAX_READ_KEYS
+from .own_rows cimport copy_tombstones, own_rows_cursor
+from ..platform cimport load_u64, sub_u32
+from .read_set cimport (read_set_add_key, read_set_begin_range, read_set_clear, read_set_extend_range,
+                        read_set_free, read_set_key_count, read_set_lower_range, read_set_new, read_set_range_count)
+from ..routed cimport routes_commit, routing_of
+from ..cursors.scan cimport Scan, open_scan
+from .spilled cimport check_spilled, settle_spilled
+from ..status cimport BUSY, CLOSED, CONFLICT, NO_OFFSET, TOO_LARGE, error_detail, raise_status
+from .write_set cimport (write_set_add, write_set_clear, write_set_count, write_set_free, write_set_get,
+                         write_set_is_spilled, write_set_mark, write_set_new, write_set_payload, write_set_rollback,
+                         write_set_tombstones)
+
+cdef enum:
+    QUICK_BYTES = 2048
+    QUICK_KEYS = 16
+
+cdef object _closed_error = None     # core/transactions.py sets the class for a transaction that has ended
+
+
+def set_closed_error(error_class):
+    """The exception class raised when a transaction is used after its end."""
+    global _closed_error
+    _closed_error = error_class
+
+
+@cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
+cdef class TransactionCore:
+    """The engine's half of a transaction; core/transactions.py has the public interface."""
+
+    def __cinit__(self, Engine engine not None, bint serializable, uint64_t as_of, size_t limit_bytes):
+        self.engine = engine
+        self.state = TRANSACTION_ROLLED_BACK
+        # a replicated database needs every write in its log; only a router can put runs there, in pieces
+        self.writes = write_set_new(limit_bytes, &engine.run_folder if not engine.quorum or engine.has_router else NULL)
+        self.reads = read_set_new(MAX_READ_BYTES, MAX_READ_KEYS)
+        if self.writes == NULL or self.reads == NULL:
+            raise MemoryError()
+        self.start(serializable, as_of)
+
+    cdef int start(self, bint serializable, uint64_t as_of) except -1:
+        cdef int status = self.engine.check_usable()
+        self.term = load_u64(&self.engine.quorum.term) if self.engine.quorum != NULL else 0
+        if status == 0:
+            status = self.engine.open_snapshot(as_of, &self.snapshot_ts)
+        if status < 0:
+            return raise_status(status)
+        self.state = TRANSACTION_OPEN
+        self.has_read = as_of != 0
+        self.tracks_reads = serializable
+        return 0
+
+    cdef bint start_again(self, bint serializable) except -1:
+        """Reuses an ended transaction as a new one; False if that is not possible."""
+        if self.state == TRANSACTION_OPEN or not write_set_clear(self.writes) or not read_set_clear(self.reads):
+            return False
+        self.committed_ts = self.settled = self.settled_bytes = 0
+        self.start(serializable, 0)
+        return True
+
+    def __dealloc__(self):
+        if self.engine is not None and self.state == TRANSACTION_OPEN and (self.snapshot_ts or self.claims != NULL):
+            self.finish(TRANSACTION_ROLLED_BACK)
+        if self.writes != NULL and self.writes.runs != NULL and self.engine.in_child:
+            return                                          # the files are the parent's
+        write_set_free(self.writes)
+        read_set_free(self.reads)
+
+    cdef int require_open(self) except -1:
+        cdef int status = self.engine.check_usable()
+        if status < 0:
+            return raise_status(status)
+        if self.state != TRANSACTION_OPEN:
+            raise _closed_error()
+        status = self.engine.check_term(self.term) if self.term else 0
+        if status < 0:
+            return raise_status(status)
+        return 0
+
+    def check_open(self):
+        """Raises if the transaction has ended; scans call it."""
+        self.require_open()
+
+    cdef int remember_key(self, Key *key, uint64_t hash_value, uint32_t slot) except -1:
+        cdef int status
+        self.has_read = True
+        status = read_set_add_key(self.reads, key.data, key.size, hash_value, slot)
+        if status < 0:
+            return raise_status(status)
+        return 0
+
+    cdef int add_write(self, uint8_t prefix, object key, object value) except -1:
+        """Large values go to the value log at once; the write set keeps their pointers."""
+        cdef Payload encoded
+        cdef Operation operation
+        cdef int status
+        self.require_open()
+        memset(&encoded, 0, sizeof(Payload))
+        if not self.value_turn:
+            self.value_turn = self.engine.begin_values()
+        try:
+            payload_add(self.engine, &encoded, prefix, key, value)
+            operation_get(encoded.data, encoded.data + encoded.size, &operation)
+            status = write_set_add(self.writes, operation.kind, operation.slot, operation.key, operation.key_size,
+                                   operation.value, operation.value_size)
+        finally:
+            free(encoded.data)
+        if status < 0:
+            return raise_status(status)
+        return 0
+
+    cdef int finish(self, int state) except -1:
+        cdef Claims *claims = self.claims
+        self.state = state
+        self.engine.close_snapshot(self.snapshot_ts)
+        if claims != NULL:
+            self.claims = NULL
+            with nogil:
+                self.engine.release(claims)
+        self.engine.end_values(self.value_turn)
+        self.value_turn = 0
+        if self.routed is not None:
+            routed, self.routed = self.routed, None
+            routed.release()
+        return 0
+
+    cdef bint is_routed(self) noexcept:
+        """False if this engine can certainly settle and commit the transaction by itself."""
+        return (self.engine.has_router or self.engine.has_rules) and (
+            self.routed is not None or self.writes.runs != NULL or routes_commit(
+                self.engine, self.term, self.reads, self.writes.payload + self.settled_bytes,
+                self.writes.payload_size - self.settled_bytes))
+
+    cdef bint move_snapshot(self) except -1:
+        """Moves the snapshot to the present. Returns True."""
+        cdef uint64_t newer
+        cdef int status = self.engine.open_snapshot(0, &newer)
+        if status < 0:
+            raise_status(status)
+        self.engine.close_snapshot(self.snapshot_ts)
+        self.snapshot_ts = newer
+        gaps_clear(self.writes.gaps)
+        return True
+
+    def refresh(self):
+        """Moves the snapshot to now, if nothing has been read yet; whether it moved."""
+        self.require_open()
+        return not self.has_read and self.move_snapshot()
+
+    def track_reads(self, bint enabled):
+        """Sets whether the commit validates all further reads, or only those that ask for it. Returns the old
+        setting."""
+        cdef bint before = self.tracks_reads
+        self.tracks_reads = enabled
+        return before
+
+    def claim(self, uint64_t number):
+        """Switches to "read committed"; others know the transaction by `number`, which must not be 0. If it tracks its
+        reads, each settle() also locks them against changes."""
+        self.claims = claims_new(number)
+        if self.claims == NULL:
+            raise MemoryError()
+        self.claims.locks_reads = self.tracks_reads
+
+    cdef int forget_reads(self) except -1:
+        if not read_set_clear(self.reads):
+            read_set_free(self.reads)
+            self.reads = read_set_new(MAX_READ_BYTES, MAX_READ_KEYS)
+            if self.reads == NULL:
+                raise MemoryError()
+        return 0
+
+    def renew(self):
+        """Moves the snapshot to the present for the next statement at "read committed", and forgets earlier reads.
+        Returns whether the snapshot moved."""
+        cdef uint64_t before = self.snapshot_ts
+        self.require_open()
+        self.forget_reads()
+        if self.engine.has_router or load_u64(&self.engine.visible_ts) != before:
+            self.move_snapshot()
+        return self.snapshot_ts != before
+
+    def settle(self):
+        """Ends a statement. Returns 0 if its writes are safe from others until the transaction ends, or if the
+        isolation is not "read committed". Otherwise the statement must be rolled back and retried: the result is -1 if
+        others have changed what it read, or the number of the transaction with a conflicting claim."""
+        cdef Validation validation
+        cdef const char *data
+        cdef size_t size
+        cdef uint64_t holder
+        cdef int status
+        self.require_open()
+        if self.claims == NULL:
+            return 0
+        write_set_payload(self.writes, &data, &size)
+        if (write_set_mark(self.writes) == self.settled and not read_set_key_count(self.reads)
+                and not read_set_range_count(self.reads)):
+            return 0
+        if self.is_routed() and (outcome := routing_of(self.engine).settle(self)) is not None:
+            if outcome:
+                return outcome
+        elif self.engine.quorum != NULL and not self.term and write_set_count(self.writes) == 0:
+            return self.forget_reads()                      # a follower has nothing to claim
+        else:
+            validation.since, validation.reads, validation.term = self.snapshot_ts, self.reads, self.term
+            validation.written_keys, validation.own = True, self.claims
+            with nogil:
+                if write_set_is_spilled(self.writes, self.settled):
+                    status = settle_spilled(self.engine, self.writes, self.settled, &validation)
+                else:
+                    status = self.engine.settle(&validation, data + self.settled_bytes, size - self.settled_bytes)
+            if status == CONFLICT:
+                holder = error_detail().offset
+                error_detail().status = 0
+                return -1 if holder == <uint64_t> NO_OFFSET else holder
+            if status < 0:
+                raise_status(status)
+        self.settled, self.settled_bytes = write_set_mark(self.writes), size
+        self.forget_reads()
+        return 0
+
+    def commit(self):
+        """Validates and applies the writes; returns the commit timestamp (of the snapshot, when nothing was
+        written). RetryableConflict: rolled back, run it again."""
+        if not self.commit_now():
+            raise_status(CONFLICT)
+        return self.committed_ts
+
+    cdef bint commit_now(self) except -1:
+        """False: the transaction was in conflict, and is rolled back."""
+        cdef uint64_t end_lsn = 0
+        cdef int status
+        self.require_open()
+        if self.claims != NULL and self.settle() != 0:
+            self.finish(TRANSACTION_ROLLED_BACK)
+            return False
+        if write_set_count(self.writes) == 0:
+            self.committed_ts = self.snapshot_ts
+            self.finish(TRANSACTION_COMMITTED)
+            return True
+        if self.is_routed() and (commit := routing_of(self.engine).committer(self)) is not None:
+            return self.commit_by(commit)
+        if self.writes.runs != NULL:
+            return self.commit_by(self.engine.installer())
+        status = self.log_quickly(&end_lsn)
+        if status == BUSY or (status == 0 and self.engine.durability == DURABILITY_COMMIT):
+            with nogil:
+                if status == BUSY:
+                    self.engine.pay_delay()
+                    status = self.log_writes(True, &end_lsn)
+                if status == 0 and self.engine.durability == DURABILITY_COMMIT:
+                    status = self.engine.finish_commit(self.committed_ts, end_lsn)
+        if status == TOO_LARGE and self.writes.folder != NULL:       # most writes go to one partition
+            return self.commit_by(self.engine.installer())
+        self.finish(TRANSACTION_COMMITTED if status == 0 else TRANSACTION_ROLLED_BACK)
+        if status == CONFLICT:
+            return False
+        return raise_status(status) if status < 0 else True
+
+    cdef bint commit_by(self, object install) except -1:
+        """commit_now() by a callback, for a transaction that has exceeded its memory or belongs elsewhere."""
+        cdef object timestamp
+        try:
+            if install is None:
+                raise_status(CLOSED)
+            timestamp = install(self)
+        except BaseException:
+            self.finish(TRANSACTION_ROLLED_BACK)
+            raise
+        if timestamp is not None:
+            self.committed_ts = timestamp
+        self.finish(TRANSACTION_COMMITTED if timestamp is not None else TRANSACTION_ROLLED_BACK)
+        return timestamp is not None
+
+    def may_commit(self):
+        """Validates a spilled transaction while commits are paused; returns whether it may commit."""
+        cdef Validation validation
+        cdef int status
+        if self.claims != NULL:
+            return True
+        validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, NULL
+        validation.written_keys, validation.term = not self.tracks_reads, self.term
+        with nogil:
+            status = check_spilled(self.engine, self.writes, 0, &validation)
+        if status < 0 and status != CONFLICT:
+            raise_status(status)
+        return status == 0
+
+    cdef int log_quickly(self, uint64_t *end_lsn) noexcept nogil:
+        """Commits a small transaction with the GIL, which is faster than releasing and reacquiring it. It must not
+        wait, even for a file, because the threads that it would wait for may need the GIL."""
+        if (self.writes.payload_size > QUICK_BYTES or read_set_key_count(self.reads) > QUICK_KEYS
+                or read_set_range_count(self.reads) or self.writes.has_range_deletes):
+            return BUSY
+        return self.log_writes(False, end_lsn)
+
+    cdef int log_writes(self, bint may_wait, uint64_t *end_lsn) noexcept nogil:
+        cdef Validation validation
+        cdef const char *data
+        cdef size_t size
+        validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, self.claims
+        validation.written_keys, validation.term = not self.tracks_reads, self.term
+        write_set_payload(self.writes, &data, &size)
+        return self.engine.commit(data, size, &validation, may_wait, &self.committed_ts, end_lsn)
+
+    def begin_commit(self):
+        """Commits a transaction that has writes, without waiting for the disk. Pass the result to finish_commits()
+        before reporting success. None: it would have had to wait, or was in conflict, and is rolled back."""
+        cdef uint64_t end_lsn = 0
+        cdef int status
+        if self.claims != NULL:
+            return None
+        self.require_open()
+        if self.writes.runs != NULL or (self.is_routed() and routing_of(self.engine).committer(self) is not None):
+            self.finish(TRANSACTION_ROLLED_BACK)
+            return None
+        with nogil:
+            status = self.log_writes(False, &end_lsn)
+        self.finish(TRANSACTION_COMMITTED if status == 0 else TRANSACTION_ROLLED_BACK)
+        if status < 0 and status != BUSY and status != CONFLICT:
+            raise_status(status)
+        return (self.committed_ts, end_lsn) if status == 0 else None
+
+    def rollback(self):
+        """Ends the transaction without effect; ending it twice is fine."""
+        if self.state == TRANSACTION_OPEN:
+            self.finish(TRANSACTION_ROLLED_BACK)
+
+    def written_tree(self):
+        """A tree of a group that it writes; -1 if it writes to the root, or to nothing."""
+        return routing_of(self.engine).written_tree(self) if self.engine.has_rules else -1
+
+    def range_deletes(self):
+        """[(start, stop)] of its range deletes, as internal keys."""
+        cdef const RangeTombstone *tombstones
+        cdef size_t count, i
+        cdef int status = write_set_tombstones(self.writes, &tombstones, &count)
+        if status < 0:
+            raise_status(status)
+        return [(tombstones[i].start[:tombstones[i].start_size], tombstones[i].stop[:tombstones[i].stop_size])
+                for i in range(count)]
+
+    def mark(self):
+        """A savepoint in the writes, for rollback_to()."""
+        self.require_open()
+        return write_set_mark(self.writes)
+
+    def rollback_to(self, uint64_t mark):
+        """Discards the writes made since `mark`; reads stay in the read set. This works on a closed database too: it
+        runs while errors propagate, and must not replace them with another."""
+        cdef int status
+        if self.state != TRANSACTION_OPEN:
+            raise _closed_error()
+        status = write_set_rollback(self.writes, mark)
+        if status < 0:
+            raise_status(status)
+        if mark < self.settled:
+            self.settled, self.settled_bytes = mark, self.writes.payload_size
+
+    @property
+    def is_open(self):
+        return self.state == TRANSACTION_OPEN
+
+    @property
+    def snapshot_timestamp(self):
+        """The commit timestamp of the state that it reads."""
+        return self.snapshot_ts
+
+    @property
+    def commit_timestamp(self):
+        """The timestamp of its commit, or None."""
+        return self.committed_ts if self.state == TRANSACTION_COMMITTED else None
+
+    @property
+    def write_count(self):
+        return write_set_count(self.writes)
+
+
+def finish_commits(Engine engine not None, uint64_t timestamp, uint64_t end_lsn, uint32_t count):
+    """Waits until `count` begun commits are on disk, and makes them visible. `timestamp` and `end_lsn` are those of the
+    last one. WritesStopped: it is unknown whether they are on disk."""
+    cdef int status = 0
+    if engine.durability != DURABILITY_COMMIT:
+        return
+    with nogil:
+        status = engine.finish_commit(timestamp, end_lsn)
+    sub_u32(&engine.finishing, count - 1)                   # finish_commit() has ended one
+    if status < 0:
+        raise_status(status)
+
+
+cdef class TransactionKeySpace:
+    """A keyspace inside a transaction: reads see the snapshot and the transaction's own writes."""
+
+    def __init__(self, TransactionCore core not None, uint8_t prefix):
+        self.core, self.prefix = core, prefix
+
+    def get(self, key):
+        """The value of `key`, or None."""
+        return self.read(key, self.core.tracks_reads)
+
+    def get_validated(self, key):
+        """Like get(), but the commit validates the read at every isolation."""
+        return self.read(key, True)
+
+    cdef object read(self, object key, bint is_validated):
+        cdef Key internal_key
+        cdef VersionRef version
+        cdef uint64_t hash_value
+        cdef int status
+        self.core.require_open()
+        key_build(&internal_key, self.prefix, key)
+        try:
+            hash_value = key_hash(internal_key.data, internal_key.size)
+            status = write_set_get(self.core.writes, internal_key.data, internal_key.size, hash_value, &version)
+            if status < 0:
+                raise_status(status)
+            if status == 1:
+                return None if version.kind == KIND_DELETE else load_value(self.core.engine, version.kind,
+                                                                           version.value, version.value_size)
+            self.core.has_read = True
+            if is_validated:
+                self.core.remember_key(&internal_key, hash_value, slot_of_hash(
+                    key_hash(internal_key.data + PREFIX_BYTES, internal_key.size - PREFIX_BYTES)))
+            return read_key(self.core.engine, self.prefix, key, self.core.snapshot_ts)
+        finally:
+            key_free(&internal_key)
+
+    def __contains__(self, key):
+        return self.get(key) is not None
+
+    def multi_get(self, keys):
+        """The values of `keys` in their order, None for a missing one."""
+        return [self.get(key) for key in keys]
+
+    def put(self, key, value):
+        """Sets `key` to `value` when the transaction commits."""
+        if value is None:
+            raise TypeError("a value must be bytes or a buffer, not NoneType (delete() removes a key)")
+        self.core.add_write(self.prefix, key, value)
+
+    def delete(self, key):
+        """Removes `key` when the transaction commits."""
+        self.core.add_write(self.prefix, key, None)
+
+    def write(self, pairs):
+        """put() for each pair, delete() where the value is None."""
+        for key, value in (pairs.items() if hasattr(pairs, "items") else pairs):
+            self.core.add_write(self.prefix, key, value)
+
+    cdef int cover_own_writes(self, Key *low, Key *high) except -1:
+        """Deletes the transaction's own writes in the range one by one. They get the same timestamp as its range
+        tombstone, which hides only older versions."""
+        cdef Cursor *own
+        cdef int status = own_rows_cursor(self.core.writes, low.data, low.size, high.data, high.size, 0, &own)
+        cdef int moved
+        if status < 0:
+            return raise_status(status)
+        if own == NULL:
+            return 0
+        moved = own.seek(own, low.data, low.size)
+        while moved == 1 and status == 0 and compare_keys(own.key, own.key_size, high.data, high.size) < 0:
+            if own.kind != KIND_DELETE:
+                status = write_set_add(self.core.writes, KIND_DELETE,
+                                       slot_of_hash(key_hash(own.key + PREFIX_BYTES, own.key_size - PREFIX_BYTES)),
+                                       own.key, own.key_size, NULL, 0)
+            moved = own.next(own)
+        own.free(own)
+        if status < 0 or moved < 0:
+            return raise_status(status if status < 0 else moved)
+        return 0
+
+    def delete_range(self, start=None, stop=None):
+        """Removes all keys with start <= key < stop when the transaction commits; None is an open end."""
+        cdef Key low, high
+        cdef int status
+        self.core.require_open()
+        low.data = low.storage
+        high.data = high.storage
+        try:
+            bound_build(&low, self.prefix, start, False)
+            bound_build(&high, self.prefix, stop, True)
+            self.cover_own_writes(&low, &high)
+            status = write_set_add(self.core.writes, KIND_RANGE_DELETE, 0, low.data, low.size, high.data, high.size)
+        finally:
+            key_free(&low)
+            key_free(&high)
+        if status < 0:
+            raise_status(status)
+
+    def scan(self, start=None, stop=None, reverse=False, limit=None):
+        """Iterator of (key, value) with start <= key < stop in key order (or backwards), own writes included. It
+        sees the writes made before it began."""
+        cdef TransactionCore core = self.core
+        cdef TransactionScan result = TransactionScan.__new__(TransactionScan)
+        cdef Cursor *own = NULL
+        cdef Cursor *source
+        cdef const RangeTombstone *tombstones = NULL
+        cdef RangeTombstone *hidden = NULL
+        cdef size_t tombstone_count = 0
+        cdef Key low, high
+        cdef Scan scan
+        cdef int status
+        cdef bint has_own
+        core.require_open()
+        core.has_read = True
+        low.data = low.storage
+        high.data = high.storage
+        try:
+            bound_build(&low, self.prefix, start, False)
+            bound_build(&high, self.prefix, stop, True)
+            status = own_rows_cursor(core.writes, low.data, low.size, high.data, high.size, core.snapshot_ts + 1, &own)
+            if status == 0 and write_set_count(core.writes):
+                status = write_set_tombstones(core.writes, &tombstones, &tombstone_count)
+            if status < 0:
+                raise_status(status)
+            if tombstone_count:
+                result.hidden = copy_tombstones(tombstones, tombstone_count, core.snapshot_ts + 1)
+                hidden = <RangeTombstone *> PyBytes_AS_STRING(result.hidden)
+            has_own = own != NULL or tombstone_count != 0
+            source, own = own, NULL                         # open_scan owns it from here on, even when it raises
+            scan = open_scan(core.engine, self.prefix, start, stop, reverse, limit, core.snapshot_ts + 1, source,
+                             hidden, tombstone_count)
+            scan.owner = core
+            if has_own:
+                scan.set_own_writes(core.writes)
+            result.core, result.scan, result.prefix, result.is_reverse = core, scan, self.prefix, reverse
+            if core.tracks_reads:
+                # start with an empty range where the scan begins; it grows with each row returned
+                result.is_tracked = True
+                if reverse:
+                    status = read_set_begin_range(core.reads, high.data, high.size, high.data, high.size,
+                                                  &result.range_index)
+                else:
+                    status = read_set_begin_range(core.reads, low.data, low.size, low.data, low.size,
+                                                  &result.range_index)
+                if status < 0:
+                    raise_status(status)
+                result.far_bound = low.data[:low.size] if reverse else high.data[:high.size]
+        finally:
+            if own != NULL:
+                own.free(own)
+            key_free(&low)
+            key_free(&high)
+        return result
+
+    def own_writes(self, start=None, stop=None, size_t limit=100):
+        """Up to `limit` (key, value) pairs that this transaction has put with start <= key < stop, in key order. They
+        are not recorded as reads."""
+        cdef TransactionCore core = self.core
+        cdef Cursor *own = NULL
+        cdef Key low, high
+        cdef int moved, status
+        cdef list pairs = []
+        core.require_open()
+        low.data = low.storage
+        high.data = high.storage
+        try:
+            bound_build(&low, self.prefix, start, False)
+            bound_build(&high, self.prefix, stop, True)
+            status = own_rows_cursor(core.writes, low.data, low.size, high.data, high.size, 0, &own)
+            if status < 0:
+                raise_status(status)
+            if own == NULL:
+                return pairs
+            moved = own.seek(own, low.data, low.size)
+            while moved == 1 and len(pairs) < limit and compare_keys(own.key, own.key_size, high.data, high.size) < 0:
+                if own.kind != KIND_DELETE:
+                    pairs.append((own.key[PREFIX_BYTES:own.key_size],
+                                  load_value(core.engine, own.kind, own.value, own.value_size)))
+                moved = own.next(own)
+            if moved < 0:
+                raise_status(moved)
+        finally:
+            if own != NULL:
+                own.free(own)
+            key_free(&low)
+            key_free(&high)
+        return pairs
+
+    def cover(self, start=None, stop=None, bint always=False):
+        """Records start <= key < stop as read, for a caller that already knows the rows. This applies at isolation
+        "serializable", or with `always` at any isolation."""
+        cdef Key low, high
+        cdef size_t range_index
+        cdef int status = 0
+        self.core.require_open()
+        self.core.has_read = True
+        low.data = low.storage
+        high.data = high.storage
+        try:
+            bound_build(&low, self.prefix, start, False)
+            bound_build(&high, self.prefix, stop, True)
+            if self.core.tracks_reads or always:
+                status = read_set_begin_range(self.core.reads, low.data, low.size, high.data, high.size, &range_index)
+        finally:
+            key_free(&low)
+            key_free(&high)
+        if status < 0:
+            raise_status(status)
+
+    def __iter__(self):
+        return self.scan()
+
+
+cdef class TransactionScan:
+    """Iterator of (key, value); records for validation only the range that was actually read."""
+
+    def __init__(self):
+        raise TypeError("a TransactionScan is made by scan()")
+
+    def close(self):
+        """Releases the scan's resources."""
+        self.scan.close()
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        cdef object row
+        if not self.is_tracked:
+            return next(self.scan)
+        try:
+            row = next(self.scan)
+        except StopIteration:
+            if self.scan.remaining:                         # at the end of the range, not of the limit
+                self.widen(None)
+            raise
+        self.widen(row[0])
+        return row
+
+    cdef int widen(self, object key) except -1:
+        """The range read so far now includes `key`, or reaches to the far end of the scan (None)."""
+        cdef ReadSet *reads = self.core.reads
+        cdef bytes edge
+        cdef int status
+        if key is None:
+            if self.is_reverse:
+                status = read_set_lower_range(reads, self.range_index, self.far_bound, len(self.far_bound))
+            else:
+                status = read_set_extend_range(reads, self.range_index, self.far_bound, len(self.far_bound))
+        else:
+            edge = (<char *> &self.prefix)[:1] + key
+            if self.is_reverse:
+                status = read_set_lower_range(reads, self.range_index, edge, len(edge))
+            else:                                           # the stop is exclusive, and bytes end with a zero
+                status = read_set_extend_range(reads, self.range_index, edge, len(edge) + 1)
+        if status < 0:
+            return raise_status(status)
+        return 0
+
+    cdef Scan read_all(self):
+        """The underlying scan, for a caller that reads it to its end; records the whole range as read."""
+        if self.is_tracked:
+            self.widen(None)
+        return self.scan

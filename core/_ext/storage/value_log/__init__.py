@@ -1,0 +1,1 @@
+"""Files for large values, so that compaction moves only pointers."""
