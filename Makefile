@@ -84,7 +84,7 @@ $(VENV)/.tools: pyproject.toml $(LOCK) | $(VENV)/.environment
 
 # setup.py itself looks at what is there: a stamp of ours would know nothing of a file that was cut short.
 extensions: $(VENV)/.tools
-	@echo "== $(words $(wildcard core/_ext/*.pyx core/_ext/*/*.pyx */*/_ext/*.pyx)) extensions (only what changed is compiled)"
+	@echo "== extensions (only what changed is compiled)"
 	@$(BIN)/python setup.py -q build_ext --inplace
 
 $(VENV)/.installed: pyproject.toml $(LOCK) | extensions

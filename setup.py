@@ -9,6 +9,7 @@ Environment, all optional:
 from __future__ import annotations
 
 import contextlib
+import gc
 import os
 import struct
 import sys
@@ -24,7 +25,9 @@ from setuptools.command.build_ext import build_ext
 
 # Through the links, as Python sees them.
 SOURCES = Path("phantomdb/core/_ext"), Path("phantomdb/protocol/_ext"), Path("phantomdb/frontends/postgres/_ext")
-JOBS = 2
+PROBES = "phantomdb.core._ext.storage.probes."      # for tests: built in place and in the checked builds only
+SHARED = "phantomdb._cython"                        # Cython's support code, once for all extensions
+JOBS = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 SANITIZER = os.environ.get("PHANTOMDB_SANITIZE", "")
 CHECKED = bool(SANITIZER) or os.environ.get("PHANTOMDB_DEBUG") == "1"
 STRICT = os.environ.get("PHANTOMDB_STRICT") == "1"
@@ -41,19 +44,48 @@ DIRECTIVES = {
     "cdivision": True,
     "initializedcheck": CHECKED,
     "embedsignature": True,
+    "auto_pickle": False,                           # much code for each class; one that is copied asks for it
     "freethreading_compatible": True,               # no correctness rests on the GIL; locks are explicit
 }
 # What the generated code cannot avoid is silenced; everything else that -Wall finds is ours to mend.
 COMPILE = ["-std=gnu11", "-fno-strict-aliasing", "-fvisibility=hidden", "-Wall",
            "-Wno-unused-function", "-Wno-unused-variable", "-Wno-sign-compare", "-Wno-maybe-uninitialized"]
-COMPILE += ["-O1", "-g", "-DPHANTOMDB_DEBUG=1", "-UNDEBUG"] if CHECKED else ["-O3", "-g0"]
+if CHECKED:
+    COMPILE += ["-O1", "-g", "-DPHANTOMDB_DEBUG=1", "-UNDEBUG"]
+else:
+    # What runs once, at import, is long and not worth optimizing. Clang does not know the attribute.
+    COMPILE += ["-O2", "-g0", "-fno-plt", "-DCYTHON_COMPRESS_STRINGS=0",
+                '-DCYTHON_SMALL_CODE=__attribute__((cold, optimize("O0")))', "-Wno-unknown-attributes"]
+# Loops over bytes gain from -O3. The other extensions mostly call Python, and would only take longer to compile.
+PLAIN_C = "phantomdb.core._ext.storage.", "phantomdb.core._ext.values."
 LINK = ["-pthread"]
 LAST_LINE = b"#endif /* Py_PYTHON_H */\n"             # of the C that Cython generates
+HEAD_BYTES, MACH_O_SEGMENT = 1 << 16, 0x19
 if SANITIZER:
     COMPILE += [f"-fsanitize={SANITIZER}", "-fno-omit-frame-pointer"]
     LINK += [f"-fsanitize={SANITIZER}"]
 if STRICT:
     COMPILE += ["-Werror"]
+gc.set_threshold(1_000_000)                         # else Cython spends a quarter of its time in collections
+
+
+def stated_size(head: bytes) -> int:
+    """How long a shared library is at least, by its first bytes. Raises ValueError or struct.error if it is none."""
+    if head.startswith(b"\x7fELF"):                 # the table of sections comes last
+        (sections_at,), (size, count) = struct.unpack_from("=Q", head, 40), struct.unpack_from("=HH", head, 58)
+        return int(sections_at + size * count)
+    if head.startswith(b"\xcf\xfa\xed\xfe"):        # Mach-O: commands, some of which name segments of the file
+        position, end = 32, 0
+        for _ in range(struct.unpack_from("<I", head, 16)[0]):
+            command, size = struct.unpack_from("<II", head, position)
+            if command == MACH_O_SEGMENT:
+                end = max(end, sum(struct.unpack_from("<QQ", head, position + 40)))
+            position += size
+        return end
+    if head.startswith(b"\xca\xfe\xba\xbe"):        # Mach-O for several processors: where each part lies
+        (count,) = struct.unpack_from(">I", head, 4)
+        return int(max(sum(struct.unpack_from(">II", head, 16 + 20 * part)) for part in range(count)))
+    raise ValueError("no shared library")
 
 
 def is_whole(path: Path) -> bool:
@@ -63,11 +95,10 @@ def is_whole(path: Path) -> bool:
         if path.suffix == ".c":
             file.seek(max(0, path.stat().st_size - len(LAST_LINE)))
             return file.read() == LAST_LINE
-        start = file.read(64)
-    if len(start) < 64 or start[:4] != b"\x7fELF":
-        return False
-    (sections_at,), (size, count) = struct.unpack_from("=Q", start, 40), struct.unpack_from("=HH", start, 58)
-    return bool(path.stat().st_size >= sections_at + size * count)       # the table of sections comes last
+        try:
+            return path.stat().st_size >= stated_size(file.read(HEAD_BYTES))
+        except (ValueError, struct.error):
+            return False
 
 
 def sources(pattern: str) -> list[Path]:
@@ -76,11 +107,13 @@ def sources(pattern: str) -> list[Path]:
 
 def extensions() -> list[Extension]:
     headers = sources("*.h")
+    files = {SHARED: [], **{".".join(path.with_suffix("").parts): [str(path)] for path in sources("*.pyx")}}
     return [
-        Extension(".".join(path.with_suffix("").parts), [str(path)], depends=list(map(str, headers)),
+        Extension(name, paths, depends=list(map(str, headers)),
                   include_dirs=sorted({str(header.parent) for header in headers}),
-                  extra_compile_args=COMPILE, extra_link_args=LINK, libraries=["pthread", "dl"])
-        for path in sources("*.pyx")
+                  extra_compile_args=COMPILE + (["-O3"] if name.startswith(PLAIN_C) and not CHECKED else []),
+                  extra_link_args=LINK, libraries=["pthread", "dl"])
+        for name, paths in files.items()
     ]
 
 
@@ -88,6 +121,7 @@ class BuildExtensions(build_ext):
     """Cython, then C, both in parallel; generated C stays below build/."""
 
     parallel: int | bool | None
+    extensions: list[Extension]
     done_count = 0
 
     def finalize_options(self) -> None:
@@ -101,9 +135,9 @@ class BuildExtensions(build_ext):
         if self.inplace or self.editable_mode:
             # One place for both, so that `pip install -e` after `build_ext --inplace` compiles nothing again.
             self.build_lib, self.build_temp = str(BUILD / "inplace"), str(BUILD / "temp")
-        for path in (*BUILD.rglob("*.c"), *BUILD.rglob("*.so"), *sources("*.so")):
-            if not is_whole(path):
-                path.unlink()
+        elif not CHECKED:
+            self.extensions = [extension for extension in self.extensions if not extension.name.startswith(PROBES)]
+        self._remove_leftovers()
         started = time.time()
         complaints = self._cythonize()
         try:
@@ -116,6 +150,14 @@ class BuildExtensions(build_ext):
                 generated = Path(extension.sources[0])
                 if generated.stat().st_mtime >= started:
                     generated.unlink()
+
+    def _remove_leftovers(self) -> None:
+        """Removes files that were cut short, and extensions whose source has moved: they could still be imported."""
+        names = tuple(extension.name for extension in extensions())
+        for path in (*BUILD.rglob("*.c"), *BUILD.rglob("*.so"), *sources("*.so"), *Path("phantomdb").glob("*.so")):
+            module = ".".join((*path.parent.parts, path.name.partition(".")[0]))
+            if not (module.endswith(names) and is_whole(path)):
+                path.unlink()
 
     def build_extensions(self) -> None:
         link = self.compiler.link_shared_object
@@ -149,7 +191,8 @@ class BuildExtensions(build_ext):
                 # Two lines a module say less than build_extension's one.
                 with open(os.devnull, "w") as nowhere, contextlib.redirect_stdout(nowhere):
                     generated = cythonize(self.extensions, nthreads=JOBS, build_dir=str(BUILD / "cython"),
-                                          compiler_directives=DIRECTIVES, force=self.force, cache=IS_CACHED)
+                                          compiler_directives=DIRECTIVES, force=self.force, cache=IS_CACHED,
+                                          shared_utility_qualified_name=SHARED)
             except CompileError as error:
                 raise SystemExit(f"{error}: see above") from None
             finally:

@@ -17,7 +17,7 @@ To crash at every single step, count the steps of one run, then repeat it with a
 
 storage/memory_disk.py describes what survives a power cut.
 
-Both classes implement the protocol that `phantomdb.core._ext.storage.disk.files.BridgedFileSystem` needs: FileSystemLike and
+Both classes implement the protocol that `_ext.storage.disk.files.BridgedFileSystem` needs: FileSystemLike and
 FileLike below.
 """
 from __future__ import annotations

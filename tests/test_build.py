@@ -43,7 +43,8 @@ def empty(path: Path) -> None:
 
 @pytest.mark.parametrize("spoil", [empty, halve])
 @pytest.mark.parametrize("patterns", [
-    ("phantomdb/**/*.so",), ("build/**/*.so",), ("build/**/*.c", "**/*.so"), ("build/**/*.o", "**/*.so"),
+    ("phantomdb/**/one.*.so",), ("build/**/one.*.so",), ("build/**/one.c", "**/one.*.so"),
+    ("build/**/one.o", "**/one.*.so"),
 ], ids=["in place", "built", "generated", "objects"])
 def test_a_file_cut_short_is_made_again(project: Path, patterns: tuple[str, ...],
                                         spoil: Callable[[Path], None]) -> None:
@@ -57,8 +58,15 @@ def test_a_file_cut_short_is_made_again(project: Path, patterns: tuple[str, ...]
 
 
 def test_what_a_killed_linker_left_is_no_extension(project: Path) -> None:
-    (extension,) = project.glob("build/**/*.so")
+    (extension,) = project.glob("build/**/one.*.so")
     extension.with_name(extension.name + ".unfinished").write_bytes(b"\0" * extension.stat().st_size)
     extension.unlink()
     build(project)
     assert extension.read_bytes().startswith(b"\x7fELF")
+
+
+def test_an_extension_whose_source_has_gone_is_removed(project: Path) -> None:
+    (extension,) = project.glob("phantomdb/**/one.*.so")
+    left = Path(shutil.copy(extension, extension.with_name(extension.name.replace("one", "gone"))))
+    build(project)
+    assert extension.exists() and not left.exists()

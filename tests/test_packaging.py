@@ -120,16 +120,16 @@ def wheel(sdist: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
         assert (sources / path.relative_to(ROOT)).read_bytes() == path.read_bytes(), path
     place = f"lib.{sysconfig.get_platform()}-{sys.implementation.cache_tag}"
     shutil.copytree(ROOT / BUILD / "cython", sources / BUILD / "cython")
-    shutil.copytree(ROOT / BUILD / "inplace", sources / BUILD / place)
+    shutil.copytree(ROOT / BUILD / "inplace", sources / BUILD / place, ignore=shutil.ignore_patterns("probes"))
     return built(sources, tmp_path_factory.mktemp("wheel"))
 
 
 def modules() -> set[str]:
-    """Names of all modules of the package, as paths without suffix."""
+    """Names of all modules that users get, as paths without suffix."""
     suffixes = {".py", ".pyx"}
-    return {path.relative_to(ROOT).with_suffix("").as_posix()
-            for folder in ("", "core", "frontends", "cluster")
-            for path in (ROOT / "phantomdb" / folder).rglob("*") if path.suffix in suffixes}
+    return {"phantomdb/_cython"} | {
+        path.relative_to(ROOT).with_suffix("").as_posix() for folder in ("", "core", "frontends", "cluster")
+        for path in (ROOT / "phantomdb" / folder).rglob("*") if path.suffix in suffixes and "probes" not in path.parts}
 
 
 @pytest.mark.long

@@ -13,14 +13,21 @@ import pytest
 
 # By package. What opens a database, and what else a statement without tables takes; frontends.sql looks after itself.
 OPENING = {
-    "": "core",
+    "": "_cython core",
     "core": "_ext catalog database errors instance options roles storage support transactions",
     "core._ext": "storage",
     "core._ext.storage": """
-        block bridge cache census claims compaction compression constants control engine files folders frames gaps guard
-        handover hashing keys keyspace log log_cut log_reader log_recovery log_segments memtable memtable_sort merge
-        own_rows quorum read_cursor read_set replay retention routed runs scan spilled status table table_cursor
-        table_reader table_writer transaction validation values view write_set""",
+        census constants control cursors disk engine guard hashing keys keyspace log memtable replicas routed sstable
+        status transactions tree value_log""",
+    "core._ext.storage.cursors": "gaps merge read_cursor scan",
+    "core._ext.storage.disk": "bridge files folders",
+    "core._ext.storage.log": "cut reader recovery replay segments writer",
+    "core._ext.storage.memtable": "memtable sort",
+    "core._ext.storage.replicas": "quorum",
+    "core._ext.storage.sstable": "block cache compression cursor frames reader table writer",
+    "core._ext.storage.transactions": "claims own_rows read_set runs spilled transaction validation write_set",
+    "core._ext.storage.tree": "compaction handover retention view",
+    "core._ext.storage.value_log": "values",
     "core.catalog": "keys upkeep",
     "core.storage": """
         background file_names limits locks manifest picker store store_files stored_options term timestamps transactions

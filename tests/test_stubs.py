@@ -14,9 +14,6 @@ from types import ModuleType
 
 import pytest
 
-import phantomdb
-
-FOLDER = Path(phantomdb.__path__[0])
 SOURCES = Path(__file__).resolve().parent.parent / "phantomdb"
 
 
@@ -153,7 +150,7 @@ def test_there_are_extensions() -> None:
 
 @pytest.mark.parametrize("name", EXTENSIONS)
 def test_stub_and_module_agree(name: str) -> None:
-    stub = FOLDER / f"{name.replace('.', '/')}.pyi"
+    stub = SOURCES / f"{name.replace('.', '/')}.pyi"
     assert stub.exists(), f"write {name}.pyi beside {name}.pyx"
     module = importlib.import_module(f"phantomdb.{name}")
     problems = compare(module, stub.read_text("utf-8"))

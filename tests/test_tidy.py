@@ -134,7 +134,9 @@ def layers(path: Path, text: str) -> Iterator[Problem]:
     if not is_cython(path):
         return
     rooms = r"(?:storage|values|rows|text|wire)\b"
-    outside = r"\.\." if path.parent.name == "storage" else rf"\.\.(?:\.|(?!{rooms}))"
+    below = path.parent.parts[path.parts.index("_ext") + 1:] if "_ext" in path.parts else ()
+    up = rf"\.{{{max(len(below), 1) + 1}}}"                    # the dots that lead to _ext
+    outside = up if below[:1] == ("storage",) else rf"{up}(?:\.|(?!{rooms}))"
     for number, code in statements(text):
         if re.match(rf"^\s*(?:from|import|cimport)\s+(?:phantomdb(?!\.core\._ext\b)|{outside})", code):
             yield number, "an extension imports only from .module and ..room.module"
@@ -217,7 +219,9 @@ def test_house_rule(rule: Rule) -> None:
     (layers, "a.pyx", "from phantomdb.core.errors import PhantomError\n"),
     (layers, "a.pyx", "from ..errors import PhantomError\n"),
     (layers, "a.pyx", "from ...errors import PhantomError\n"),
-    (layers, "storage/a.pyx", "from ..rows.writes cimport Written\n"),
+    (layers, "_ext/storage/a.pyx", "from ..rows.writes cimport Written\n"),
+    (layers, "_ext/storage/log/a.pyx", "from ...rows.writes cimport Written\n"),
+    (layers, "_ext/rows/arrow/a.pyx", "from ....errors import PhantomError\n"),
     (no_sockets, "core/_ext/a.pyx", 'cdef extern from "<sys/socket.h>" nogil:\n'),
     (unused_imports, "a.pyx", "from .status cimport (fail,\n                      raise_status)\nfail()\n"),
     (links, "a.md", "see [this](no-such-page.md)\n"),

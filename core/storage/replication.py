@@ -1,6 +1,6 @@
 """A store whose database is replicated, from its opening on.
 
-Its log is the one that the nodes agree on (_ext/storage/replicas/replication.pyx). Such a log has a beginning: older data is in
+Its log is the one that the nodes agree on (_ext/storage/replicas/). Such a log has a beginning: older data is in
 tables only, and reaches other nodes as a checkpoint. The manifest records where the log begins, and the state that
 consensus must keep.
 """

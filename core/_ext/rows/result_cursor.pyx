@@ -28,7 +28,6 @@ cdef class KeptCalls:
         return result
 
 
-@cython.auto_pickle(False)
 cdef class ConnectionFields:
     """What a cursor reads of its connection. Its subclass has `_begin_for(operation)`."""
 
@@ -36,6 +35,7 @@ cdef class ConnectionFields:
     cdef public KeptCalls _history
 
 
+@cython.auto_pickle(True)            # for copy.copy()
 cdef class ResultCursor:
     """Its subclass has `_refuse()`, `_rows()` and `_raise(error)`."""
 

@@ -1,6 +1,8 @@
 """The base of Result (core/query/result.py): what each statement needs to make one, and to hand out its rows."""
+cimport cython
 
 
+@cython.auto_pickle(True)            # users copy and pickle results
 cdef class ResultFields:
     """Its subclass has `_all()`."""
 

@@ -22,7 +22,6 @@ cdef enum:
     CATALOG_PREFIX = 0x63            # core/catalog/keys.py has the same
 
 
-@cython.auto_pickle(False)
 cdef class RowsFields:
     """What a short transaction does not use is made only when it is asked for."""
 
@@ -97,7 +96,6 @@ cdef class RowsFields:
         return True
 
 
-@cython.auto_pickle(False)
 cdef class SessionFields:
     """SessionState says what they mean. The methods set and reset those of the open transaction."""
 
@@ -135,7 +133,6 @@ cdef class SessionFields:
             self.release_locks(are_local=True)
 
 
-@cython.auto_pickle(False)
 cdef class AttemptFields:
     """Attempt says what they mean."""
 

@@ -7,13 +7,12 @@ No Python code runs between finding a statement's figures and changing them, so 
 """
 cimport cython
 from libc.math cimport INFINITY
-from posix.time cimport CLOCK_MONOTONIC, CLOCK_REALTIME_COARSE, clock_gettime, timespec
+
+from ..storage.platform cimport coarse_unix_ms, monotonic_ns
 
 
 cdef double monotonic_s() noexcept:
-    cdef timespec now
-    clock_gettime(CLOCK_MONOTONIC, &now)
-    return now.tv_sec + now.tv_nsec * 1e-9
+    return monotonic_ns() * 1e-9
 
 
 @cython.final
@@ -35,7 +34,6 @@ cdef class Figures:
         self.min_s, self.max_s = min(self.min_s, other.min_s), max(self.max_s, other.max_s)
 
 
-@cython.auto_pickle(False)
 cdef class HistoryFields:
     """History says what they mean."""
 
@@ -51,23 +49,20 @@ cdef class HistoryFields:
         return self._fast.setdefault(source, {}) if figures is None else figures
 
 
-@cython.auto_pickle(False)
 cdef class BackendFields:
     def __init__(self, HistoryFields history not None):
         self.history = history
 
     cdef int note_fast(self, session, scope, str language, str text, double duration_s, long long rows) except -1:
         """Counts a statement that has succeeded on a fast path. `scope`: the session's."""
-        cdef timespec now
         cdef Figures figures
         if self.history.trace is not None or duration_s >= self.history.slow_s:
             self.note_in_full(session, language, text, duration_s, rows)
             return 0
-        clock_gettime(CLOCK_REALTIME_COARSE, &now)
         if scope is not self.scope or language is not self.fast_language:
             self.figures = self.history.fast_figures(self.history.source(session, self, language))
             self.scope, self.fast_language = scope, language
-        self.fast_text, self.fast_ended_s = text, now.tv_sec + now.tv_nsec * 1e-9
+        self.fast_text, self.fast_ended_s = text, coarse_unix_ms() * 1e-3
         self.count += 1
         figures = self.figures.get(text)
         if figures is None:

@@ -153,6 +153,7 @@ cdef class ControlRun(StatementRun):
         return self.result((), (), None, -1)
 
 
+@cython.auto_pickle(True)            # for copy.copy()
 cdef class ReadRun(StatementRun):
     """Runs `read`."""
 

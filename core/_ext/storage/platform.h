@@ -1,11 +1,10 @@
 /* What C gives and Cython lacks: atomics with named orderings, locks, clocks, CRC-32C, prefetch.
- * Everything here is `static inline`; nothing else in the project is written in C. */
+ * Everything here is `static inline`; only this and system.h are written in C. */
 #ifndef PHANTOMDB_PLATFORM_H
 #define PHANTOMDB_PLATFORM_H
 
-#ifndef _GNU_SOURCE
-#define _GNU_SOURCE
-#endif
+#include "system.h"
+
 #include <errno.h>
 #include <pthread.h>
 #include <sched.h>
@@ -19,8 +18,8 @@
 #if defined(__x86_64__)
 #include <nmmintrin.h>
 #endif
-#if defined(__aarch64__) && defined(__ARM_FEATURE_CRC32)
-#include <arm_acle.h>
+#if defined(__aarch64__) && defined(__linux__)
+#include <sys/auxv.h>
 #endif
 
 /* ---- atomics: acquire on load, release on store, sequentially consistent on read-modify-write */
@@ -54,13 +53,6 @@ static inline void mutex_destroy(mutex_t *m) { pthread_mutex_destroy(m); }
 static inline void mutex_lock(mutex_t *m) { pthread_mutex_lock(m); }
 static inline int mutex_trylock(mutex_t *m) { return pthread_mutex_trylock(m) == 0; }  /* 1: taken */
 static inline void mutex_unlock(mutex_t *m) { pthread_mutex_unlock(m); }
-static inline void condition_init(condition_t *c) {
-    pthread_condattr_t a;
-    pthread_condattr_init(&a);
-    pthread_condattr_setclock(&a, CLOCK_MONOTONIC);
-    pthread_cond_init(c, &a);
-    pthread_condattr_destroy(&a);
-}
 static inline void condition_destroy(condition_t *c) { pthread_cond_destroy(c); }
 static inline void condition_signal(condition_t *c) { pthread_cond_signal(c); }
 static inline void condition_broadcast(condition_t *c) { pthread_cond_broadcast(c); }
@@ -68,7 +60,7 @@ static inline void condition_wait(condition_t *c, mutex_t *m) { pthread_cond_wai
 /* 1: woken (perhaps spuriously), 0: the time is up */
 static inline int condition_wait_ms(condition_t *c, mutex_t *m, uint64_t timeout_ms) {
     struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
+    clock_gettime(condition_clock(), &t);
     t.tv_sec += (time_t)(timeout_ms / 1000);
     t.tv_nsec += (long)(timeout_ms % 1000) * 1000000L;
     if (t.tv_nsec >= 1000000000L) { t.tv_sec++; t.tv_nsec -= 1000000000L; }
@@ -78,7 +70,7 @@ static inline int condition_wait_ms(condition_t *c, mutex_t *m, uint64_t timeout
 /* ---- clocks */
 static inline uint64_t monotonic_ns(void) {
     struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
+    clock_gettime(STEADY_CLOCK, &t);
     return (uint64_t)t.tv_sec * 1000000000ull + (uint64_t)t.tv_nsec;
 }
 /* wall clock as the first part of a commit timestamp: unix milliseconds << 18 | microseconds << 8. The coarse clock
@@ -92,11 +84,7 @@ static inline uint64_t commit_clock(void) {
 /* in milliseconds, as of the kernel's last tick (1-4 ms) */
 static inline uint64_t coarse_unix_ms(void) {
     struct timespec t;
-#ifdef CLOCK_REALTIME_COARSE
-    clock_gettime(CLOCK_REALTIME_COARSE, &t);
-#else
-    clock_gettime(CLOCK_REALTIME, &t);
-#endif
+    coarse_time(&t);
     return (uint64_t)t.tv_sec * 1000ull + (uint64_t)t.tv_nsec / 1000000ull;
 }
 static inline void sleep_us(uint64_t us) {
@@ -127,11 +115,26 @@ static inline uint32_t thread_stripe(void) {
 static inline int crc32c_in_hardware(void) { return __builtin_cpu_supports("sse4.2"); }
 PHANTOMDB_CRC_TARGET static inline uint64_t crc32c_step8(uint64_t c, uint64_t v) { return _mm_crc32_u64(c, v); }
 PHANTOMDB_CRC_TARGET static inline uint32_t crc32c_step1(uint32_t c, uint8_t v) { return _mm_crc32_u8(c, v); }
-#elif defined(__aarch64__) && defined(__ARM_FEATURE_CRC32)
+#elif defined(__aarch64__)
+/* Optional in ARMv8.0, the compilers' default. GCC and Clang spell the target attribute differently; not so this. */
 #define PHANTOMDB_CRC_TARGET
-static inline int crc32c_in_hardware(void) { return 1; }
-static inline uint64_t crc32c_step8(uint64_t c, uint64_t v) { return __crc32cd((uint32_t)c, v); }
-static inline uint32_t crc32c_step1(uint32_t c, uint8_t v) { return __crc32cb(c, v); }
+static inline int crc32c_in_hardware(void) {
+#if defined(__ARM_FEATURE_CRC32)
+    return 1;
+#elif defined(__linux__)
+    return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+#else
+    return 0;
+#endif
+}
+static inline uint64_t crc32c_step8(uint64_t c, uint64_t v) {
+    __asm__(".arch_extension crc\n\tcrc32cx %w0, %w0, %x1" : "+r"(c) : "r"(v));
+    return c;
+}
+static inline uint32_t crc32c_step1(uint32_t c, uint8_t v) {
+    __asm__(".arch_extension crc\n\tcrc32cb %w0, %w0, %w1" : "+r"(c) : "r"((uint32_t)v));
+    return c;
+}
 #else
 #define PHANTOMDB_CRC_TARGET
 static inline int crc32c_in_hardware(void) { return 0; }

@@ -2,6 +2,9 @@
 from libc.errno cimport errno
 from posix.stat cimport stat, struct_stat
 
+cdef extern from "system.h":         # macOS has another name for st_mtim
+    pass
+
 
 cdef class FileState:
     cdef bytes path

@@ -1,1 +1,1 @@
-"""The merging cursor. Nothing here is called from Python; tests use cursor_probe."""
+"""The merging cursor. Nothing here is called from Python; tests use probes.cursors."""

@@ -1,1 +1,1 @@
-"""The read cursor: which versions a snapshot sees. Nothing here is called from Python; tests use cursor_probe."""
+"""The read cursor: which versions a snapshot sees. Nothing here is called from Python; tests use probes.cursors."""

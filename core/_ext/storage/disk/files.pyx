@@ -15,14 +15,17 @@ from libc.stdlib cimport calloc, free
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from .cached_reads cimport CACHED_BYTES_MAX, phantomdb_forbids_reads, phantomdb_read_cached
 from .bridge cimport (bridged_allocate, bridged_close, bridged_names, bridged_open, bridged_pread, bridged_pwrite,
                        bridged_size, bridged_sync, bridged_truncate, fail_exception)
 from ..census cimport OPEN_FILE, count_birth, count_death
 from .folders cimport (HeldFolder, Member, Place, folder_call, folder_enter, folder_leave, folder_lock, folder_make,
                        folder_names, folders_forget, member_close, member_join, place_find)
 from ..status cimport BUSY, CLOSED, CORRUPTION, INVALID, LOCKED, NO_MEMORY, NO_OFFSET, fail, fail_errno, raise_status
+from ..system cimport file_system_type, read_cached, reserve_space, sync_all, sync_data
 
+cdef extern from *:
+    "static __thread int phantomdb_forbids_reads;"
+    int phantomdb_forbids_reads      # whether this thread must not wait for the disk
 cdef extern from "string.h" nogil:
     char *strdup(const char *text) noexcept
 cdef extern from "stdio.h" nogil:
@@ -36,20 +39,13 @@ cdef extern from "unistd.h" nogil:
     int linkat(int source_folder, const char *source, int target_folder, const char *target, int flags) noexcept
     int unlinkat(int folder, const char *path, int flags) noexcept
     int c_ftruncate "ftruncate"(int descriptor, off_t size) noexcept
-    int c_fsync "fsync"(int descriptor) noexcept
-    int c_fdatasync "fdatasync"(int descriptor) noexcept
 cdef extern from "fcntl.h" nogil:
     int openat(int folder, const char *path, int flags, ...) noexcept
-    int posix_fallocate(int descriptor, off_t offset, off_t size) noexcept
     int O_RDONLY, O_RDWR, O_CREAT, O_TRUNC, O_CLOEXEC, O_DIRECTORY
 cdef extern from "sys/stat.h" nogil:
     cdef struct stat_result "stat":
         off_t st_size
     int c_fstat "fstat"(int descriptor, stat_result *out) noexcept
-cdef extern from "sys/vfs.h" nogil:
-    cdef struct statfs_result "statfs":
-        long f_type
-    int c_fstatfs "fstatfs"(int descriptor, statfs_result *out) noexcept
 cdef extern from "sys/mman.h" nogil:
     void *c_mmap "mmap"(void *address, size_t size, int protection, int flags, int descriptor, off_t offset) noexcept
     int c_munmap "munmap"(void *address, size_t size) noexcept
@@ -58,6 +54,7 @@ cdef extern from "sys/mman.h" nogil:
 
 cdef enum:
     FILE_PERMISSIONS = 0o644         # before the umask
+    CACHED_BYTES_MAX = 1 << 16       # that a thread which must not wait reads at a time
 
 cdef struct PosixFile:               # what a FileHandle points to
     FileHandle handle
@@ -168,7 +165,7 @@ cdef int fs_unlink(FileSystemHandle *fs, const char *path) noexcept nogil:
 
 cdef int fs_sync_dir(FileSystemHandle *fs, const char *path) noexcept nogil:
     cdef Place place
-    cdef int descriptor, status
+    cdef int descriptor, status, error
     if fs.target != NULL:
         return bridged_names(fs.target, "sync_dir", "cannot sync the folder", path, NULL)
     status = place_find(fs, path, &place)
@@ -178,8 +175,9 @@ cdef int fs_sync_dir(FileSystemHandle *fs, const char *path) noexcept nogil:
     if descriptor < 0:
         status = fail_errno(errno, "cannot open the folder", path)
     else:
-        if c_fsync(descriptor) != 0:
-            status = fail_errno(errno, "cannot sync the folder", path)
+        error = sync_all(descriptor)
+        if error:
+            status = fail_errno(error, "cannot sync the folder", path)
         c_close(descriptor)
     folder_leave(place.folder)
     return status
@@ -228,7 +226,7 @@ cdef int file_pread_exact(FileHandle *file, void *buffer, size_t size, uint64_t 
     if phantomdb_forbids_reads:
         if file.target != NULL or size > CACHED_BYTES_MAX or _enter(file) < 0:
             return BUSY
-        done = phantomdb_read_cached(file.descriptor, buffer, size, offset)
+        done = read_cached(file.descriptor, buffer, size, offset)
         _leave(file, 0, NULL)
         return 0 if done == <int64_t> size else BUSY
     done = file_pread(file, buffer, size, offset)
@@ -268,7 +266,7 @@ cdef int file_sync(FileHandle *file) noexcept nogil:
         return bridged_sync(file.target, file.path)
     if _enter(file) < 0:
         return CLOSED
-    return _leave(file, errno if c_fdatasync(file.descriptor) != 0 else 0, "cannot sync")
+    return _leave(file, sync_data(file.descriptor), "cannot sync")
 
 
 cdef int file_allocate(FileHandle *file, uint64_t size) noexcept nogil:
@@ -279,15 +277,15 @@ cdef int file_allocate(FileHandle *file, uint64_t size) noexcept nogil:
         return 0
     if _enter(file) < 0:
         return CLOSED
-    while result == EINTR:           # this call returns the error and leaves errno alone
-        result = posix_fallocate(file.descriptor, 0, <off_t> size)
+    while result == EINTR:
+        result = reserve_space(file.descriptor, size)
     return _leave(file, result, "cannot reserve space")
 
 
 # btrfs, ZFS, bcachefs and NILFS take new space for each write, even to reserved blocks. When there is none, a write
-# through a mapping ends the process with SIGBUS, while pwrite returns an error.
+# through a mapping ends the process with SIGBUS, while pwrite returns an error. An unknown one (0) may be such: APFS is.
 cdef bint _copies_on_write(uint32_t file_system) noexcept nogil:
-    return file_system in (<uint32_t> 0x9123683E, <uint32_t> 0x2FC12FC1, <uint32_t> 0xCA451A4E, <uint32_t> 0x3434)
+    return file_system in (0, <uint32_t> 0x9123683E, <uint32_t> 0x2FC12FC1, <uint32_t> 0xCA451A4E, <uint32_t> 0x3434)
 
 
 def maps_files_on(uint32_t file_system):
@@ -296,7 +294,6 @@ def maps_files_on(uint32_t file_system):
 
 
 cdef int file_map(FileHandle *file, size_t size) noexcept nogil:
-    cdef statfs_result about
     cdef void *address
     cdef int status
     if file.target != NULL:
@@ -306,7 +303,7 @@ cdef int file_map(FileHandle *file, size_t size) noexcept nogil:
         return status
     if _enter(file) < 0:
         return CLOSED
-    if c_fstatfs(file.descriptor, &about) != 0 or _copies_on_write(<uint32_t> about.f_type):
+    if _copies_on_write(file_system_type(file.descriptor)):
         return _leave(file, 0, NULL)
     address = c_mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, file.descriptor, 0)
     if address == MAP_FAILED:

@@ -25,8 +25,7 @@ from libc.stdint cimport UINT32_MAX, UINT64_MAX, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy
-from posix.mman cimport (MADV_HUGEPAGE, MAP_ANONYMOUS, MAP_FAILED, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE,
-                         madvise, mmap, munmap)
+from posix.mman cimport MAP_ANONYMOUS, MAP_FAILED, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE, mmap, munmap
 
 from ..census cimport MEMTABLE, MEMTABLE_CURSOR, count_birth, count_death
 from ..cursors.cursor cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, VersionRef
@@ -39,6 +38,7 @@ from .sort cimport sort_nodes
 from ..platform cimport (HUGE_PAGE_BYTES, add_u32, load_ptr, load_u32, load_u64, prefetch, relaxed_u32, relaxed_u64,
                          set_relaxed_u32, store_ptr, store_u32, store_u64, sub_u32)
 from ..status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
+from ..system cimport advise_huge_pages
 
 cdef enum:
     SLOT_RATIO_BYTES = 128           # bytes of arena per hash slot
@@ -129,7 +129,7 @@ cdef bint _map_arena(Memtable *memtable, uint64_t capacity) noexcept nogil:
     memtable.arena = <char *> mapping
     memtable.map_bytes = capacity + KEY_SLACK_BYTES
     if capacity >= 2 * HUGE_PAGE_BYTES:
-        madvise(mapping, memtable.map_bytes, MADV_HUGEPAGE)      # advice only: fewer faults and TLB misses
+        advise_huge_pages(mapping, memtable.map_bytes)      # fewer faults and TLB misses
     return True
 
 

@@ -12,11 +12,11 @@ from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memset
-from posix.mman cimport (MADV_HUGEPAGE, MAP_ANONYMOUS, MAP_FAILED, MAP_PRIVATE, PROT_READ, PROT_WRITE, madvise, mmap,
-                         munmap)
+from posix.mman cimport MAP_ANONYMOUS, MAP_FAILED, MAP_PRIVATE, PROT_READ, PROT_WRITE, mmap, munmap
 
 from ..census cimport FRAME, count_birth, count_death
 from ..platform cimport HUGE_PAGE_BYTES, add_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock, sub_u32
+from ..system cimport advise_huge_pages
 
 cdef extern from *:
     """
@@ -73,7 +73,7 @@ cdef char *_map_chunk() noexcept nogil:
     if before:
         munmap(mapping, before)
     munmap(mapping + before + HUGE_PAGE_BYTES, HUGE_PAGE_BYTES - before)
-    madvise(mapping + before, HUGE_PAGE_BYTES, MADV_HUGEPAGE)   # advice only
+    advise_huge_pages(mapping + before, HUGE_PAGE_BYTES)
     return mapping + before
 
 

@@ -13,7 +13,6 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp, memcpy
-from posix.mman cimport MADV_HUGEPAGE, madvise
 
 from ..batch cimport varint_get
 from .block cimport BlockHeader, block_decode
@@ -31,6 +30,7 @@ from .format cimport (BUCKET_SLOTS, MAX_LOCATOR_BITS, MAX_STORED_RAW_BYTES, PROP
                       PROPERTY_SMALLEST, PROPERTY_TOMBSTONE_COUNT, PROPERTY_VALUE_FILES, PROPERTY_VALUE_LOG_BYTES,
                       STORED_LZ4, STORED_PLAIN, STORED_TRAILER_BYTES, TABLE_FOOTER_BYTES, TABLE_FORMAT_VERSION,
                       TableFooter)
+from ..system cimport advise_huge_pages
 
 cdef extern from "stdlib.h" nogil:
     int posix_memalign(void **out, size_t alignment, size_t size) noexcept
@@ -232,8 +232,8 @@ cdef int _read_buckets(TableReader *reader) noexcept nogil:
     if posix_memalign(&memory, HUGE_PAGE_BYTES if size >= HUGE_PAGE_BYTES else 64, size) != 0:
         return _no_memory(reader)
     reader.buckets = <uint32_t *> memory
-    if size >= HUGE_PAGE_BYTES:          # advice only: a random probe then needs no walk through page tables
-        madvise(memory, size & ~(<size_t> HUGE_PAGE_BYTES - 1), MADV_HUGEPAGE)
+    if size >= HUGE_PAGE_BYTES:          # a random probe then needs no walk through page tables
+        advise_huge_pages(memory, size & ~(<size_t> HUGE_PAGE_BYTES - 1))
     status = file_pread_exact(reader.file, memory, size, at)
     if status >= 0:
         status = _check_piece(reader, <const char *> memory, size, at, &raw_size)

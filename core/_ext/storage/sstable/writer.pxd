@@ -57,10 +57,10 @@ cdef struct SstWriter:
     TableSummary summary
 
 cdef int sst_writer_open(FileSystemHandle *fs, const char *path, const TableOptions *options,
-                           SstWriter **out) noexcept nogil
+                         SstWriter **out) noexcept nogil
 # In order (key ascending, ts descending).
 cdef int sst_writer_add(SstWriter *writer, const char *key, size_t key_size, uint64_t ts, int kind,
-                          const char *value, size_t value_size) noexcept nogil
+                        const char *value, size_t value_size) noexcept nogil
 cdef int sst_writer_add_tombstone(SstWriter *writer, const RangeTombstone *tombstone) noexcept nogil
 # Estimate of the file so far. UINT64_MAX when it has so many blocks that the fingerprints would become
 # too short to be useful: finish it, whatever its size.

@@ -54,7 +54,7 @@ cdef struct KeyLocation:
 
 
 cdef int sst_writer_open(FileSystemHandle *fs, const char *path, const TableOptions *options,
-                           SstWriter **out) noexcept nogil:
+                         SstWriter **out) noexcept nogil:
     cdef SstWriter *writer = <SstWriter *> calloc(1, sizeof(SstWriter))
     cdef int status
     if writer == NULL:
@@ -289,7 +289,7 @@ cdef inline void _include_ts(SstWriter *writer, uint64_t ts) noexcept nogil:
 
 
 cdef int sst_writer_add(SstWriter *writer, const char *key, size_t key_size, uint64_t ts, int kind,
-                          const char *value, size_t value_size) noexcept nogil:
+                        const char *value, size_t value_size) noexcept nogil:
     cdef int order = -1, added = OK
     cdef KeyLocation *location
     if writer.summary.entry_count > 0:

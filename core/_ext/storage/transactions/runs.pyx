@@ -80,7 +80,7 @@ cdef int _write_run(const RunFolder *folder, Cursor *source, int *moved, Run *ru
         writer.is_temporary = True
     while status >= 0 and moved[0] == 1 and sst_writer_size(writer) < MAX_RUN_BYTES:
         status = sst_writer_add(writer, source.key, source.key_size, source.ts, source.kind, source.value,
-                                  source.value_size)
+                                source.value_size)
         if status >= 0:
             moved[0] = source.next(source)
             status = min(moved[0], 0)

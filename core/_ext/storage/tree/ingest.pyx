@@ -123,7 +123,7 @@ cdef class IngestWriter:
             if output.writer == NULL:
                 self.open_table(output)
             status = sst_writer_add(output.writer, internal_key.data, internal_key.size, 0, kind, value_bytes.data,
-                                      value_bytes.size)
+                                    value_bytes.size)
             if status >= 0:
                 status = buffer_set(&self.last_key, internal_key.data, internal_key.size)
             if status < 0:
@@ -180,7 +180,7 @@ cdef class IngestWriter:
                 full[0] = partition
                 break
             status = sst_writer_add(output.writer, source.key, source.key_size, 0, source.kind, source.value,
-                                      source.value_size)
+                                    source.value_size)
             if status >= 0:
                 status = buffer_set(&self.last_key, source.key, source.key_size)
             count += 1

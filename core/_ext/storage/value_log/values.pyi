@@ -1,1 +1,1 @@
-"""Value log: where large values live. Nothing public; see value_probe and value_file."""
+"""Value log: where large values live. Nothing public; see file.pyx and probes.value_log."""
