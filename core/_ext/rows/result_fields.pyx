@@ -1,4 +1,4 @@
-"""The base of Result (core/query/result.py): what each statement needs to make one, and to hand out its rows."""
+"""The base of Result (core/query/result): what each statement needs to make one, and to hand out its rows."""
 cimport cython
 
 

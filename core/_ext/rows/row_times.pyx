@@ -1,6 +1,6 @@
 """now(), and its conversion to a timestamp without a zone: what most defaults and triggers compute for each row.
 
-`context` gives the statement's context (core/query/context.py), or None. All but the common case goes to `function`.
+`context` gives the statement's context (core/context.py), or None. All but the common case goes to `function`.
 """
 cimport cython
 from cpython.datetime cimport (datetime, datetime_day, datetime_hour, datetime_microsecond, datetime_minute,

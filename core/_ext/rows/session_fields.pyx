@@ -1,10 +1,9 @@
 """The state that each statement reads, as fields that statement_runs.pyx reaches without a lookup.
 
-    SessionFields    base of SessionState (core/query/session_state.py)
+    SessionFields    base of SessionState (core/query/sessions/state.py)
     RowsFields       base of RowTransaction (core/tables/rows.py)
     AttemptFields    base of Attempt (core/query/fast/attempts.py)
 """
-cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stddef cimport size_t
 

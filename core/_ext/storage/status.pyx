@@ -1,6 +1,6 @@
 """The one place where a status of the core becomes a Python exception.
 
-core/errors.py owns the classes and registers them here, so that this lowest layer imports nothing.
+core/errors owns the classes and registers them here, so that this lowest layer imports nothing.
 """
 from _thread import _local
 
@@ -25,7 +25,7 @@ globals().update(
     SNAPSHOT_TOO_OLD=SNAPSHOT_TOO_OLD, FEED_LOST=FEED_LOST, NOT_LEADER=NOT_LEADER, COMMIT_UNKNOWN=COMMIT_UNKNOWN,
     READ_ONLY=READ_ONLY)
 
-cdef dict _exceptions = {}          # status -> exception class, filled by core/errors.py
+cdef dict _exceptions = {}          # status -> exception class, filled by core/errors
 cdef object _raised = _local()      # `error`: what keep_raised() has kept
 
 

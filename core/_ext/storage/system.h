@@ -1,7 +1,7 @@
 /* The calls that only Linux has, each beside a twin for other systems.
  *
  * The twins serve everywhere else, and on Linux if PHANTOMDB_PORTABLE=1 is in the environment: so they are tested.
- * core/system.py does the same for Python code. */
+ * core/support/system.py does the same for Python code. */
 #ifndef PHANTOMDB_SYSTEM_H
 #define PHANTOMDB_SYSTEM_H
 

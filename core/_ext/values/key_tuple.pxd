@@ -9,7 +9,7 @@ cdef enum:
     KEY_NULL_LAST = 0xFF
 
 cdef struct KeyColumn:
-    int kind                         # core/values.py Kind
+    int kind                         # core/values Kind
     uint8_t mask                     # 0xFF: descending, all bytes of a value are inverted
     uint8_t null_byte
 

@@ -414,7 +414,7 @@ cdef int key_read(const KeyColumn *column, const char **p, const char *end, Buff
 
 
 cdef class KeyCodec:
-    """Keys of columns, each (kind, is_descending, nulls_first); kinds as in core/values.py Kind, BOOL .. ANY."""
+    """Keys of columns, each (kind, is_descending, nulls_first); kinds as in core/values Kind, BOOL .. ANY."""
 
     def __cinit__(self, columns):
         cdef uint32_t i

@@ -72,7 +72,7 @@ cdef object _Decimal = _decimal.Decimal
 cdef object _UUID = None                         # imported on first use, because that is slow
 cdef object _unknown_safety = None
 cdef object _new = object.__new__
-cdef object _Interval = None                     # core/values.py sets these
+cdef object _Interval = None                     # core/values sets these
 cdef object _json_null = None
 cdef object _infinite = None
 cdef object _load_document_classes = None
@@ -86,7 +86,7 @@ cdef object _utc = _datetime.timezone.utc
 def register_values(interval_class, json_null, infinite):
     """Registers the class of intervals, a named tuple of months, days and microseconds; the object that stands for
     JSON's null, since None is NULL; and the constructor of infinite dates and timestamps
-    (core/query/values/infinite.py)."""
+    (core/values/infinite.py)."""
     global _Interval, _json_null, _infinite
     _Interval, _json_null, _infinite = interval_class, json_null, infinite
 
@@ -230,7 +230,7 @@ cdef int put_decimal(object value, Buffer *out) except -1:
 
 
 cdef int put_infinite(int kind, object value, Buffer *out) except -1:
-    """Appends a value of core/query/values/infinite.py. Returns 1 if the value is finite."""
+    """Appends a value of core/values/infinite.py. Returns 1 if the value is finite."""
     cdef object sign = getattr(value, "infinity", None)
     cdef int64_t unit = 1 if kind == VALUE_DATE else DAY_MICROSECONDS
     if sign is None:

@@ -137,7 +137,7 @@ cdef int record_put(const ValueBytes *fields, uint32_t count, Buffer *out) noexc
 
 
 cdef class RecordCodec:
-    """Rows of columns of these kinds (core/values.py Kind, BOOL .. ANY)."""
+    """Rows of columns of these kinds (core/values Kind, BOOL .. ANY)."""
 
     def __cinit__(self, kinds):
         cdef uint32_t i

@@ -8,7 +8,7 @@ from libc.string cimport memcpy
 from ..storage.platform cimport get_u16, get_u32, get_u64, put_u64
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail
 
-# core/values.py Kind; on disk
+# core/values Kind; on disk
 cdef enum ValueKind:
     VALUE_NULL = 0
     VALUE_BOOL = 1

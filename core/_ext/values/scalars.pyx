@@ -403,7 +403,7 @@ cdef int moment_get(int kind, const char *p, size_t size, int64_t *out) noexcept
     if low <= out[0] < high:
         return 0
     if kind != VALUE_TIME and (out[0] == high or out[0] == low - 1):
-        return 1                                            # core/query/values/infinite.py
+        return 1                                            # core/values/infinite.py
     return damaged("a date or time is out of range")
 
 
@@ -422,7 +422,7 @@ cdef int clock_text(int64_t microseconds, Buffer *out) noexcept nogil:
 
 
 cdef int interval_text(const char *p, size_t size, Buffer *out) noexcept nogil:
-    """As core/values.py Interval.__str__."""
+    """As core/values Interval.__str__."""
     cdef Span span
     cdef char text[128]
     cdef const char **unit = [b"year", b"mon", b"day"]

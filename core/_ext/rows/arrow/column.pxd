@@ -32,7 +32,7 @@ cdef struct ArrowArray:
     void *private_data
 
 cdef struct ColumnType:
-    int kind                         # core/values.py Kind
+    int kind                         # core/values Kind
     int bits                         # INT: 16, 32, 64; FLOAT: 32, 64
     int precision                    # DECIMAL
     int scale

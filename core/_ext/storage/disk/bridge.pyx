@@ -9,7 +9,7 @@ A bridged file system is an object with these methods (core/filesystems.py has t
     file.sync()   file.allocate(size)   file.truncate(size)   file.size() -> int   file.close()
 
 They report failure by OSError with an errno, as the operating system would, or by an exception of
-core/errors.py; both arrive at the caller as a status, like failures of POSIX calls.
+core/errors; both arrive at the caller as a status, like failures of POSIX calls.
 """
 import os
 
@@ -22,7 +22,7 @@ from libc.string cimport memcpy
 from ..status cimport (CLOSED, CORRUPTION, EXISTS, FAILED, INVALID, IO_ERROR, LOCKED, NEWER_FORMAT, NO_MEMORY,
                        NO_OFFSET, NO_SPACE, NOT_FOUND, TOO_LARGE, error_detail, fail, fail_errno)
 
-# Maps the `code` of an exception of core/errors.py, which is its stable name, to a status.
+# Maps the `code` of an exception of core/errors, which is its stable name, to a status.
 cdef dict _STATUS_OF_CODE = {
     "out_of_memory": NO_MEMORY, "io_error": IO_ERROR, "disk_full": NO_SPACE, "corruption": CORRUPTION,
     "closed": CLOSED, "limit_exceeded": TOO_LARGE, "file_missing": NOT_FOUND, "writes_stopped": FAILED,

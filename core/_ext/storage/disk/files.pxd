@@ -48,7 +48,7 @@ cdef int file_truncate(FileHandle *file, uint64_t size) noexcept nogil
 cdef int64_t file_size(FileHandle *file) noexcept nogil
 cdef void file_close(FileHandle *file) noexcept nogil                    # NULL is allowed
 
-# The Python interface, for the manifest, checkpoints and tests; paths are str. Errors are those of core/errors.py.
+# The Python interface, for the manifest, checkpoints and tests; paths are str. Errors are those of core/errors.
 cdef class FileSystem:
     cdef FileSystemHandle handle
     cdef object _owner       # keeps a bridged Python object alive

@@ -374,7 +374,7 @@ cdef bytes _encoded(object path):
 
 
 cdef int _raise_exception(object error, const char *message, object path) except -1:
-    """Raises the exception of core/errors.py that corresponds to `error`."""
+    """Raises the exception of core/errors that corresponds to `error`."""
     cdef bytes encoded = _encoded(path)
     return raise_status(fail_exception(error, message, encoded))
 
