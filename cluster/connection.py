@@ -18,11 +18,34 @@ def endpoint(ip: str, port: str) -> str:
     return f"tcp://[{ip}]:{port}" if ":" in ip else f"tcp://{ip}:{port}"
 
 
+class News:
+    """The descriptors of the connections' monitors: one is readable when its connection has begun or ended. The node
+    waits with `poller`, which has them all."""
+
+    def __init__(self) -> None:
+        self.poller = zmq.Poller()
+        self.descriptors: set[int] = set()
+        self._alone = select.poll()
+
+    def add(self, descriptor: int) -> None:
+        self.descriptors.add(descriptor)
+        self.poller.register(descriptor, zmq.POLLIN)
+        self._alone.register(descriptor, select.POLLIN)
+
+    def remove(self, descriptor: int) -> None:
+        self.descriptors.remove(descriptor)
+        self.poller.unregister(descriptor)
+        self._alone.unregister(descriptor)
+
+    def has_any(self) -> bool:
+        return bool(self._alone.poll(0))
+
+
 class Connection:
     """`new_socket` makes a DEALER with the options that this connection needs. `news` has an event from when the
     connection begins or ends until tend() has seen that."""
 
-    def __init__(self, new_socket: Callable[[], zmq.Socket[bytes]], port: str, news: select.epoll) -> None:
+    def __init__(self, new_socket: Callable[[], zmq.Socket[bytes]], port: str, news: News) -> None:
         self._new_socket, self._port, self._news = new_socket, port, news
         self._sockets: tuple[zmq.Socket[bytes], zmq.Socket[bytes]] | None = None     # the DEALER and its monitor
         self._ip = ""
@@ -63,7 +86,7 @@ class Connection:
             socket.curve_secretkey = keys.secret
         self._sockets = socket, socket.get_monitor_socket(
             zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED, f"inproc://monitor-{next(_monitors)}")
-        self._news.register(self._sockets[1].fileno(), select.EPOLLIN)
+        self._news.add(self._sockets[1].fileno())
         socket.connect(endpoint(ip, self._port))
 
     def send(self, frame: bytes) -> bool:
@@ -86,7 +109,7 @@ class Connection:
     def close(self) -> None:
         if self._sockets:
             socket, monitor = self._sockets
-            self._news.unregister(monitor.fileno())
+            self._news.remove(monitor.fileno())
             socket.disable_monitor()                         # first: an event for a closed monitor blocks ZeroMQ
             monitor.close()
             socket.close()

@@ -19,6 +19,7 @@ from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.storage.file_names import CURRENT, NODE
 from phantomdb.core.storage.manifest import Manifest
 from phantomdb.core.storage.store_files import as_file_system
+from phantomdb.core.support import system
 
 
 class Location(Struct, frozen=True):
@@ -99,7 +100,7 @@ class Identity(Struct):
         with open(os.open(path + ".tmp", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
             file.write(msgspec.json.encode(self))
             file.flush()
-            os.fsync(file.fileno())
+            system.sync(file.fileno())
         os.replace(path + ".tmp", path)
         as_file_system(None).sync_dir(directory)
 

@@ -9,7 +9,6 @@ on a busy machine each waking costs far more than its work.
 """
 from __future__ import annotations
 
-import os
 import threading
 import time
 from collections.abc import Callable
@@ -97,7 +96,7 @@ class Node:
         self.replicas = {ROOT: self.root}                    # by group; replaced as a whole, so any thread may read it
         self._service: Service | None = None
         self._watchers: list[Callable[[LocalReplica], object]] = []
-        self._poller = zmq.Poller()
+        self._poller = transport.news.poller
         self._by_waker: dict[object, LocalReplica] = {}
         self._is_ending = False
         self._thread = threading.Thread(target=self._drive, name="phantomdb-raft", daemon=True)
@@ -186,13 +185,13 @@ class Node:
     def _begin(self, replica: LocalReplica) -> None:
         replica.start()
         self.replicas = self.replicas | {replica.group: replica}
-        self._by_waker[replica.waker] = replica
-        self._poller.register(replica.waker, zmq.POLLIN)
+        self._by_waker[replica.waker.read_fd] = replica
+        self._poller.register(replica.waker.read_fd, zmq.POLLIN)
 
     def _end(self, replica: LocalReplica) -> None:
         self.replicas = {group: other for group, other in self.replicas.items() if other is not replica}
-        del self._by_waker[replica.waker]
-        self._poller.unregister(replica.waker)
+        del self._by_waker[replica.waker.read_fd]
+        self._poller.unregister(replica.waker.read_fd)
         was_leading = replica.is_leading
         replica.stop()
         if was_leading:
@@ -216,20 +215,20 @@ class Node:
 
     def _take_turns(self) -> None:
         poller, waker, calls = self._poller, self._work.waker, self._work.calls
-        news = self.transport.news.fileno()
-        for socket in (waker, news, *self.transport.sockets()):
+        news = self.transport.news.descriptors
+        for socket in (waker.read_fd, *self.transport.sockets()):
             poller.register(socket, zmq.POLLIN)
         next_tick = wakes_at = time.monotonic()
         passes = 0                                           # since the last tick
         while not self._is_ending:
             has_messages = False
             for source, _ in poller.poll(max(0, ceil((wakes_at - time.monotonic()) * 1000))):
-                if source == waker:
-                    os.eventfd_read(waker)
+                if source == waker.read_fd:
+                    waker.clear()
                 elif replica := self._by_waker.get(source):
-                    os.eventfd_read(replica.waker)
+                    replica.waker.clear()
                     replica.is_due = True
-                elif source == news:
+                elif source in news:
                     next_tick = 0.0
                 else:
                     has_messages = True

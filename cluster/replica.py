@@ -28,6 +28,7 @@ from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.work import Call, Work
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.support.events import Waker
 
 T = TypeVar("T")
 ROOT = -1                            # in place of a group's number
@@ -59,7 +60,7 @@ class LocalReplica:
         self.is_frozen = False                               # see freeze()
         self.is_due = True                                   # whether it needs a turn
         self.is_syncing = self.is_installing = self.is_stopped = False
-        self.waker = -1                                      # signalled by commits, from start() to close()
+        self.waker = Waker()                                 # signalled by commits, from start() to close()
         self._work, self._replace = work, replace
         self._deferred: list[Call] = []                      # calls that wait for the end of an installation
         self._reads: dict[int, tuple[float, Confirmed]] = {}             # by number: (deadline, callback)
@@ -141,15 +142,12 @@ class LocalReplica:
         """After stop(), and once it neither syncs nor installs. The store stays open."""
         self.copying.stop()
         self.log.replica.set_wake_fd(-1)
-        if self.waker >= 0:
-            os.close(self.waker)
-            self.waker = -1
+        self.waker.close()
 
     # ---- for the loop ----------------------------------------------------------------------------
 
     def start(self) -> None:
-        self.waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
-        self.log.replica.set_wake_fd(self.waker)
+        self.log.replica.set_wake_fd(self.waker.write_fd)
 
     def stop(self) -> None:
         self.is_stopped, self.is_leading = True, False
@@ -305,7 +303,7 @@ class LocalReplica:
         self.copying.source = OutgoingCheckpoints(self.log)
 
     def _note_installed(self) -> None:
-        self.log.replica.set_wake_fd(self.waker)
+        self.log.replica.set_wake_fd(self.waker.write_fd)
         self.raft.restored(time.monotonic())
         self.copying.resume()
         self.is_installing, self.is_due = False, True

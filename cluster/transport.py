@@ -23,7 +23,6 @@ key is refused before any of its messages is read.
 from __future__ import annotations
 
 import errno
-import select
 import struct
 import time
 from collections import deque
@@ -35,7 +34,7 @@ import zmq
 from zmq.utils import z85
 
 from phantomdb.cluster.checkpoints import CheckpointMessage
-from phantomdb.cluster.connection import Connection, endpoint
+from phantomdb.cluster.connection import Connection, News, endpoint
 from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Report, Request
 from phantomdb.cluster.keys import KeyMessage, Keys
 from phantomdb.cluster.members import node_of
@@ -162,7 +161,7 @@ class Transport:
         self._context.linger = 0
         self._links: dict[int, _Link] = {}
         self._assembly = Assembly()
-        self.news = select.epoll()                           # readable: a connection has begun or ended; call there()
+        self.news = News()                                   # when it has any, call there()
         self._calm_until = 0.0
         self.refused = 0                                     # frames that were malformed or from another cluster
         if keys:
@@ -234,7 +233,7 @@ class Transport:
         """The replicas that have been connected both ways since the last call. Their processes are alive, even if they
         are silent. Call it at each tick: it also looks after names, connections and pieces."""
         now = time.monotonic()
-        if now < self._calm_until and not self.news.poll(0):
+        if now < self._calm_until and not self.news.has_any():
             return {*self._links}
         self._calm_until = 0.0
         self._assembly.expire(now)
@@ -396,4 +395,3 @@ class Transport:
         for replica in list(self._links):
             self.forget(replica)
         self._context.destroy(linger=0)
-        self.news.close()

@@ -1,11 +1,12 @@
 """Work that other threads hand to a node's loop, and work that the loop hands to threads, as it waits for a disk."""
 from __future__ import annotations
 
-import os
 import threading
 from collections import deque
 from collections.abc import Callable
 from queue import SimpleQueue
+
+from phantomdb.core.support.events import Waker
 
 Call = Callable[[], object]
 
@@ -14,23 +15,23 @@ class Work:
     """The loop polls `waker` and runs `calls`. `failed` gets whatever a thread's work raises."""
 
     def __init__(self, failed: Callable[[BaseException], object]) -> None:
-        self.waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
+        self.waker = Waker()
         self.calls: deque[Call] = deque()
         self._failed = failed
         self._jobs: SimpleQueue[tuple[Call, Call] | None] = SimpleQueue()
         self._threads: list[threading.Thread] = []
         self._idle: list[None] = []                          # an item for each thread that no job is meant for
 
-    def __del__(self, close: Callable[[int], None] = os.close) -> None:
-        close(self.waker)                                    # not earlier: a late thread could write to a reused number
+    def __del__(self) -> None:
+        self.waker.close()                                   # not earlier: a late thread could write to a reused number
 
     def wake(self) -> None:
-        os.eventfd_write(self.waker, 1)
+        self.waker.wake()
 
     def post(self, call: Call) -> None:
         """Any thread: have the loop call this in its next pass."""
         self.calls.append(call)
-        os.eventfd_write(self.waker, 1)
+        self.waker.wake()
 
     def in_thread(self, work: Call, then: Call) -> None:
         """For the loop: a thread calls `work`, and the loop `then`. No job waits for another, so a slow sync of one log

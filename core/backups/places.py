@@ -9,6 +9,7 @@ from typing import Protocol
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from phantomdb.core.errors import InvalidArgument, StorageError
+from phantomdb.core.support import system
 
 CONNECT_S, SILENCE_S = 5.0, 30.0
 EXAMPLE = "s3://BUCKET/FOLDER?endpoint=https://HOST&region=REGION"
@@ -83,7 +84,7 @@ class Folder:
 def _sync(path: Path) -> None:
     descriptor = os.open(path, os.O_RDONLY)
     try:
-        os.fsync(descriptor)
+        system.sync(descriptor)
     finally:
         os.close(descriptor)
 

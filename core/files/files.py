@@ -5,7 +5,6 @@ import codecs
 import io
 import re
 import shutil
-import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import IO, Any
@@ -14,6 +13,7 @@ from msgspec import Struct
 
 from phantomdb.core.errors import FileMissing, LimitExceeded, StorageError
 from phantomdb.core.errors.statements import BadFileFormat, InvalidParameterValue
+from phantomdb.core.support import system
 
 BLOCK_BYTES = 4 << 20
 BATCH_ROWS = 65_536
@@ -70,16 +70,16 @@ def opened(path: str, mode: str = "rb", report: Report | None = None) -> IO[byte
 
 @contextmanager
 def spooled(file: IO[bytes], folder: str | None = None) -> Iterator[str]:
-    """The path of a temporary copy of the rest of `file`, because most formats are read more than once. The copy is
-    unlinked, so nothing is left behind if the program is killed."""
-    if type(file) is io.BufferedRandom and type(file.raw) is io.FileIO and not file.tell():    # it is one already
+    """The path of a temporary copy of the rest of `file`, because most formats are read more than once."""
+    is_copy = type(file) is io.BufferedRandom and type(file.raw) is io.FileIO and not file.tell()
+    if is_copy and not system.IS_PORTABLE:
         file.flush()
-        yield f"/proc/self/fd/{file.fileno()}"
+        yield system.path_of(file)
         return
-    with tempfile.TemporaryFile(dir=folder) as copy:
+    with system.temporary_file(folder) as copy:
         shutil.copyfileobj(file, copy, BLOCK_BYTES)
         copy.flush()
-        yield f"/proc/self/fd/{copy.fileno()}"
+        yield system.path_of(copy)
 
 
 @contextmanager

@@ -4,7 +4,6 @@
 """
 from __future__ import annotations
 
-import os
 import select
 import threading
 import time
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.storage.control import COMPACT, FLUSH, LOG
 from phantomdb.core._ext.storage.tree.compaction import RateLimiter
+from phantomdb.core.support.events import Waker
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.control import EngineControl
@@ -34,7 +34,7 @@ class SharedThreads:
 
     def __init__(self, options: Options) -> None:
         self.limiter = RateLimiter(options.compaction_bytes_per_second)
-        self._waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
+        self._waker = Waker()
         self._changed = threading.Condition()                # guards the fields below
         self._members: set[Member] = set()
         self._due: dict[int, dict[Member, None]] = {FLUSH: {}, COMPACT: {}}      # in the order of their turns
@@ -50,7 +50,7 @@ class SharedThreads:
     def add(self, member: Member) -> None:
         with self._changed:
             self._members.add(member)
-        member.control.set_work_fd(self._waker)
+        member.control.set_work_fd(self._waker.write_fd)
 
     def remove(self, member: Member) -> None:
         """Return once no thread works for it."""
@@ -66,17 +66,17 @@ class SharedThreads:
         with self._changed:
             self._is_closed = True
             self._changed.notify_all()
-        os.eventfd_write(self._waker, 1)
+        self._waker.wake()
         for thread in self._threads:
             thread.join()
-        os.close(self._waker)
+        self._waker.close()
 
     def _watch(self) -> None:
         poll, next_check = select.poll(), 0.0
-        poll.register(self._waker, select.POLLIN)
+        poll.register(self._waker.read_fd, select.POLLIN)
         while not self._is_closed:
             if poll.poll(max(0.0, next_check - time.monotonic()) * 1000):
-                os.eventfd_read(self._waker)
+                self._waker.clear()
             periodic = 0
             if time.monotonic() >= next_check:
                 periodic, next_check = COMPACT | LOG, time.monotonic() + CHECK_S

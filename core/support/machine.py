@@ -9,6 +9,8 @@ import math
 import os
 from collections.abc import Iterator
 
+from phantomdb.core.support.system import usable_processors
+
 OWN_GROUPS, GROUPS = "/proc/self/cgroup", "/sys/fs/cgroup"
 
 
@@ -20,7 +22,7 @@ def memory_bytes() -> int:
 def processor_count() -> int:
     """A quota of one and a half processors counts as two."""
     quotas = [*_numbers("", "cpu.max"), *_numbers("cpu", "cpu.cfs_quota_us", "cpu.cfs_period_us")]
-    return min([len(os.sched_getaffinity(0)), *(math.ceil(numbers[0] / numbers[-1]) for numbers in quotas)])
+    return min([usable_processors(), *(math.ceil(numbers[0] / numbers[-1]) for numbers in quotas)])
 
 
 def _numbers(controller: str, *names: str) -> Iterator[list[int]]:

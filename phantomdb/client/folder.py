@@ -22,7 +22,7 @@ from phantomdb.core._ext.storage.disk.folders import wait_for_release
 from phantomdb.core.errors import DatabaseLocked, FileMissing, PhantomError
 from phantomdb.core.storage.file_names import LOCK
 from phantomdb.protocol.errors import Unauthorized, error_of
-from phantomdb.protocol.sockets import SOCKET_NAME, short
+from phantomdb.protocol.sockets import NO_SIGNAL, SOCKET_NAME, short
 
 START_TIMEOUT_S = 30.0
 NOTICE_S = 5.0                           # for the server to notice that a connection has ended
@@ -72,7 +72,7 @@ class SharedFolder:
                     probe.settimeout(NOTICE_S)
                     probe.connect(name)
                     if (self._folder, os.geteuid()) in _started:         # it may still wait for its first client
-                        probe.sendall(b"\xff", socket.MSG_NOSIGNAL)      # as a greeting begins
+                        probe.sendall(b"\xff", NO_SIGNAL)                # as a greeting begins
                     probe.shutdown(socket.SHUT_WR)
                     while probe.recv(256):
                         pass
@@ -183,7 +183,7 @@ def _ask_again(channel: socket.socket, request: str) -> bytes:
         channel.setblocking(False)
         if channel.recv(64) == b"idle\n":
             channel.setblocking(True)
-            channel.sendall(request.encode() + b"\n", socket.MSG_NOSIGNAL)
+            channel.sendall(request.encode() + b"\n", NO_SIGNAL)
             if line := _line(channel):
                 return line
     channel.close()

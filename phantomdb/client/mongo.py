@@ -12,8 +12,9 @@ import asyncio
 import os
 import re
 import threading
+import weakref
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from typing import Any
 from urllib.parse import parse_qsl, quote, unquote
 
@@ -30,7 +31,7 @@ from phantomdb.client.folder import SharedFolder
 from phantomdb.client.servers import mistaken
 from phantomdb.core.errors import PhantomError
 from phantomdb.protocol.servers import PORT, split_url
-from phantomdb.protocol.sockets import PATH_BYTES_MAX, SOCKET_NAME
+from phantomdb.protocol.sockets import short
 
 Target = str | os.PathLike[str]
 DATABASE = "main"                        # the default, as in connect()
@@ -47,15 +48,9 @@ class _FolderServer(ServerHeartbeatListener):
         self._folder = SharedFolder(folder)
         self._has_left = False
         self._mutex = threading.Lock()                       # held while a server starts
-        self._handle: int | None = None
-        self.address = self._folder.server()                 # of its socket
-        if len(os.fsencode(self.address)) > PATH_BYTES_MAX:  # longer than the name of a socket may be
-            self._handle = os.open(folder, os.O_PATH | os.O_DIRECTORY)
-            self.address = f"/proc/self/fd/{self._handle}/{SOCKET_NAME}"
-
-    def __del__(self) -> None:
-        if getattr(self, "_handle", None) is not None:
-            os.close(self._handle)                           # type: ignore[arg-type]
+        name = ExitStack()
+        self.address = name.enter_context(short(self._folder.server()))      # of its socket
+        weakref.finalize(self, _release, name, os.getpid())
 
     def leave(self) -> None:
         with self._mutex:
@@ -80,6 +75,11 @@ class _FolderServer(ServerHeartbeatListener):
                 pass
             finally:
                 self._mutex.release()
+
+
+def _release(name: ExitStack, owner: int) -> None:
+    if os.getpid() == owner:                                 # a forked child would remove its parent's link
+        name.close()
 
 
 def _arguments(target: Target | Sequence[Target] | None, port: int | None, options: dict[str, Any]) -> dict[str, Any]:

@@ -6,9 +6,14 @@ import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from phantomdb.core.support.system import DESCRIPTORS, IS_PORTABLE
+
 SOCKET_NAME = "node.sock"                # in a database's folder
-PATH_BYTES_MAX = 100                     # of a Unix socket's path on Linux
+PATH_BYTES_MAX = 100                     # of a Unix socket's path; Linux takes 107, macOS 103
 IDLE_S, PROBE_S, PROBES = 30, 10, 3      # TCP keepalive: idle time, interval and number of probes
+NO_SIGNAL = getattr(socket, "MSG_NOSIGNAL", 0)               # against SIGPIPE, in a program that does not ignore it
+UCRED_BYTES = 12                                             # Linux: struct ucred
+SOL_LOCAL, LOCAL_PEERCRED, XUCRED_BYTES = 0, 1, 76           # macOS: <sys/un.h>, struct xucred
 
 Address = tuple[str, int] | str          # or the path of a Unix socket
 
@@ -17,8 +22,9 @@ def ask_whether_alive(connection: socket.socket) -> None:
     """Set TCP_NODELAY, and keepalive so that a connection to a vanished machine ends."""
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    for name, value in (("TCP_KEEPIDLE", IDLE_S), ("TCP_KEEPINTVL", PROBE_S), ("TCP_KEEPCNT", PROBES)):
-        if hasattr(socket, name):                            # macOS calls the first one differently
+    idle = "TCP_KEEPIDLE" if hasattr(socket, "TCP_KEEPIDLE") else "TCP_KEEPALIVE"       # macOS
+    for name, value in ((idle, IDLE_S), ("TCP_KEEPINTVL", PROBE_S), ("TCP_KEEPCNT", PROBES)):
+        if hasattr(socket, name):
             connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
 
@@ -33,14 +39,39 @@ def shown(address: Address) -> str:
     return address if isinstance(address, str) else f"{address[0]}:{address[1]}"
 
 
+def peer_user(connection: socket.socket) -> int:
+    """The number of the user at the other end of a Unix socket. POSIX has no call for it."""
+    if hasattr(socket, "SO_PEERCRED"):
+        credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, UCRED_BYTES)
+    else:
+        credentials = connection.getsockopt(SOL_LOCAL, LOCAL_PEERCRED, XUCRED_BYTES)
+    return int.from_bytes(credentials[4:8], "little")        # the second field of both structures
+
+
 @contextmanager
 def short(path: str) -> Iterator[str]:
     """A short enough name for a socket whose path may exceed the limit."""
     if len(os.fsencode(path)) <= PATH_BYTES_MAX:
         yield path
         return
-    folder = os.open(os.path.dirname(path), os.O_PATH | os.O_DIRECTORY)
+    with (_linked if IS_PORTABLE else _opened)(os.path.dirname(path)) as folder:
+        yield os.path.join(folder, os.path.basename(path))
+
+
+@contextmanager
+def _linked(folder: str) -> Iterator[str]:
+    """A link to the folder, in one that only this user may enter. The path in TMPDIR may itself be too long."""
+    import tempfile
+    with tempfile.TemporaryDirectory(prefix="phantomdb-", dir="/tmp") as private:
+        link = os.path.join(private, "folder")
+        os.symlink(os.path.abspath(folder), link)
+        yield link
+
+
+@contextmanager
+def _opened(folder: str) -> Iterator[str]:
+    descriptor = os.open(folder, os.O_PATH | os.O_DIRECTORY)
     try:
-        yield f"/proc/self/fd/{folder}/{os.path.basename(path)}"
+        yield f"{DESCRIPTORS}{descriptor}"
     finally:
-        os.close(folder)
+        os.close(descriptor)

@@ -12,6 +12,7 @@ import threading
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from phantomdb.core.support.system import IS_PORTABLE
 from phantomdb.protocol._ext.line import Line
 from phantomdb.protocol.answers import MESSAGE_BYTES_MAX
 from phantomdb.protocol.dealer import FAR, Dealer, SealedDealer
@@ -23,6 +24,7 @@ BACKLOG_PAUSE_S = 0.01                   # when a Unix socket's backlog is full
 BACKLOG_TRIES = 1000
 # A thread waits in recv() first, which saves a quick call the poll(). This is for how long, as a struct timeval.
 _FIRST_WAIT = struct.pack("ll", 0, 50_000)
+_NO_WAIT = struct.pack("ll", 0, 1)
 
 Patience = Callable[["Transport"], Awaitable[None]]
 
@@ -117,6 +119,8 @@ class Transport(Line):
         self.socket.setblocking(driver.blocks)
         if driver.blocks:
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, _FIRST_WAIT)
+            if IS_PORTABLE:                                  # the send() of macOS waits in spite of MSG_DONTWAIT
+                self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, _NO_WAIT)
 
     # ---------------------------------------------------------------- calls
 

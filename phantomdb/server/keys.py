@@ -27,6 +27,7 @@ import msgspec
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, StorageError
 from phantomdb.core.roles import AnyRole
+from phantomdb.core.support import system
 from phantomdb.protocol._ext.file_state import FileState
 from phantomdb.server.scram import verifier_of
 
@@ -134,11 +135,11 @@ def _write(folder: int, file: Path, data: bytes, changed_ns: int = 0) -> None:
                 os.fchown(target.fileno(), owner.st_uid, owner.st_gid)
         target.write(data)
         target.flush()
-        os.fsync(target.fileno())
+        system.sync(target.fileno())
     if changed_ns:
         os.utime(fresh, ns=(changed_ns, changed_ns))
     fresh.replace(file)
-    os.fsync(folder)
+    system.sync(folder)
 
 
 def _hash(secret: str, salt: bytes) -> bytes:

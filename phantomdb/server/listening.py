@@ -4,6 +4,7 @@ from __future__ import annotations
 import errno
 import resource
 import socket
+from contextlib import suppress
 
 BACKLOG = 512                            # connections not yet accepted
 
@@ -34,5 +35,9 @@ def reserve(host: str) -> socket.socket:
 
 def take_all_files() -> None:
     """Raise the limit of open files to the maximum: each connection and each table file needs one."""
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    now, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    # macOS calls its maximum infinite, and refuses what is above another one.
+    for wanted in (most, *(1 << bits for bits in range(20, 8, -1) if 1 << bits > now >= 0)):
+        with suppress(ValueError, OSError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, most))
+            return

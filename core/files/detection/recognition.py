@@ -12,19 +12,19 @@ import codecs
 import lzma
 import re
 import shutil
-import tempfile
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import PurePath
-from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
+from typing import IO, TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.core.files.detection.drawn_tables import as_cells
 from phantomdb.core.files.detection.encodings import MARKS, guessed, wide_encoding
 from phantomdb.core.files.files import BLOCK_BYTES, encoding_named, nesting_checked, opened
+from phantomdb.core.support import system
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -110,10 +110,8 @@ def _plain_name(name: str) -> str:
 # -------------------------------------------------------------------- compression
 
 def _temporary(stack: ExitStack, folder: str | None) -> tuple[IO[bytes], str]:
-    """An unlinked file, so that nothing is left behind if the program is killed, and its path."""
-    temporary = tempfile.TemporaryFile(dir=folder)  # noqa: SIM115 - closed by the stack
-    file = cast("IO[bytes]", stack.enter_context(temporary))
-    return file, f"/proc/self/fd/{file.fileno()}"
+    file = stack.enter_context(system.temporary_file(folder))
+    return file, system.path_of(file)
 
 
 def _unpacked(path: str, name: str, new_file: NewFile) -> tuple[str, str]:

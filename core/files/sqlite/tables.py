@@ -15,6 +15,7 @@ from urllib.parse import quote
 from phantomdb.core.errors.statements import BadFileFormat
 from phantomdb.core.files.files import location_of
 from phantomdb.core.files.values import Batch
+from phantomdb.core.support.system import is_temporary
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -149,9 +150,9 @@ def rows_of(path: str, query: str, *parameters: str) -> Iterator[tuple[Any, ...]
 
 
 def _opened(path: str) -> sqlite3.Connection:
-    if not path.startswith("/proc/"):
+    if not is_temporary(path):
         return sqlite3.connect(f"file:{quote(path)}?mode=ro", uri=True)
-    # A temporary file has no name by which SQLite could open it.
+    # A temporary file may have no name by which SQLite could open it, and must get no log beside it.
     data = bytearray(Path(path).read_bytes())
     data[18:20] = b"\1\1"                                    # turns off WAL mode: the copy has no log
     connection = sqlite3.connect(":memory:")

@@ -94,6 +94,8 @@ def _crypt(password: str, salt: str) -> str:
         with _libcrypt_mutex:
             hashed = _libcrypt()(password.encode(), salt.encode())
         if hashed is not None and not hashed.startswith(b"*"):
+            if salt.startswith("$1$") and not hashed.startswith(b"$1$"):     # macOS takes it for a salt of des
+                raise FeatureNotSupported("this system's crypt() has no md5; gen_salt('bf') works everywhere")
             return hashed.decode()
     raise InvalidParameterValue("invalid salt")
 

@@ -14,6 +14,7 @@ import msgspec
 from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.file_names import CURRENT, NODE
+from phantomdb.core.support import system
 from phantomdb.server.callers import is_loopback
 from phantomdb.server.cluster import outdated
 from phantomdb.server.cluster.condition import Condition
@@ -77,7 +78,7 @@ def save_secret(file: Path, data: bytes) -> None:
     with suppress(FileExistsError), open(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as target:
         target.write(data)
         target.flush()
-        os.fsync(target.fileno())
+        system.sync(target.fileno())
 
 
 class Home(ServedDatabase):

@@ -6,7 +6,6 @@
 """
 from __future__ import annotations
 
-import os
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -15,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.cluster.transactions.local_commits import Done, LocalCommits
 from phantomdb.core.errors import CommitUnknown, PhantomError
+from phantomdb.core.support.events import Waker
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.tasks import Future
@@ -30,7 +30,8 @@ class AcrossNodes:
 
     def __init__(self, member: Member) -> None:
         self._member = member
-        self.woken = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
+        self._waker = Waker()
+        self.woken = self._waker.read_fd
         self._closing = threading.Lock()                     # the node's loop outlives this one
         self._arrived: list[Resume] = []                     # in this round of the loop, as the next
         self._commits: list[tuple[Work, bool, Callable[[Future[int]], None]]] = []       # for a coordinator
@@ -56,10 +57,10 @@ class AcrossNodes:
         with self._closing:
             self._ticked.append((arrived, tick.error is None))
             if self.woken >= 0:
-                os.eventfd_write(self.woken, 1)
+                self._waker.wake()
 
     def resume(self) -> None:
-        os.eventfd_read(self.woken)
+        self._waker.clear()
         while self._ticked:
             arrived, has_tick = self._ticked.popleft()
             for resume in arrived:
@@ -81,7 +82,7 @@ class AcrossNodes:
 
     def close(self) -> None:
         with self._closing:
-            os.close(self.woken)
+            self._waker.close()
             self.woken = -1
 
 

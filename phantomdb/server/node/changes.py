@@ -7,7 +7,6 @@ consensus reports the commit.
 """
 from __future__ import annotations
 
-import os
 import socket
 import threading
 from collections.abc import Callable
@@ -16,6 +15,7 @@ from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.storage.transactions.transaction import finish_commits
+from phantomdb.core.support.events import Waker
 from phantomdb.protocol.answers import Failure, Rows
 from phantomdb.protocol.errors import described
 
@@ -69,8 +69,9 @@ class Changes:
         self._engine, self._replica = engine, replica
         self.woken = -1                                      # to be polled for input; then call answer_many()
         if replica is not None:
-            self.woken = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
-            replica.set_outcome_fd(self.woken, self._answer)
+            self._waker = Waker()
+            self.woken = self._waker.read_fd
+            replica.set_outcome_fd(self._waker.write_fd, self._answer)
         self.begun: list[Begun] = []                         # since hand_over(), by all connections
         self._only, self._rounds = -1, 0                     # the only active connection, and for how many polls
         self._groups: SimpleQueue[list[Begun]] = SimpleQueue()                   # an empty group ends the thread
@@ -106,7 +107,7 @@ class Changes:
         self._groups.put(begun)
 
     def answer_many(self) -> None:
-        os.eventfd_read(self.woken)
+        self._waker.clear()
         self._answer()
 
     def _answer(self) -> None:
@@ -164,4 +165,4 @@ class Changes:
             self._thread.join()
         if self._replica is not None:                        # waiting clients retry with the next leader
             self._replica.set_outcome_fd(-1)
-            os.close(self.woken)
+            self._waker.close()

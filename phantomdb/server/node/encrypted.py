@@ -28,7 +28,7 @@ class EncryptedSocket(ssl.SSLSocket):
         with self._mutex:
             try:
                 data = super().recv(size, flags)
-                while waiting := self.pending():             # epoll does not see OpenSSL's buffer
+                while waiting := self.pending():             # the poller does not see OpenSSL's buffer
                     data += super().recv(waiting, flags)
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
                 raise BlockingIOError from None

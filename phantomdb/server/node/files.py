@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import tempfile
 from collections.abc import Iterator
 from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
+from phantomdb.core.support import system
 from phantomdb.protocol.answers import Answer, Copied, Done, Imported, Rows, Written
 from phantomdb.protocol.errors import FileLost
 from phantomdb.server.node.script_files import ScriptFiles
@@ -55,7 +55,7 @@ class FileCalls:
         return number, file
 
     def _temporary(self) -> IO[bytes]:
-        return tempfile.TemporaryFile(dir=self.session.engine.store.options.temporary_folder)
+        return system.temporary_file(self.session.engine.store.options.temporary_folder)
 
     def _file(self, number: int) -> IO[bytes]:
         if number not in self._files:
@@ -158,7 +158,7 @@ class FileCalls:
         from phantomdb.core.files.importing import Import, Importer, Quiet
         from phantomdb.core.files.names import Name
         with self._uploaded(number) as file:
-            path = f"/proc/self/fd/{file.fileno()}"
+            path = system.path_of(file)
             task = Import(**{**job, "path": path, "form": Form(**job["form"]), "name": Name(*job["name"])})
             done = Importer(self._frontend("sql"), task, Quiet).run()
         return Imported(done.rows, done.refused, done.created, [task.name.schema, task.name.name], list(done.notes),

@@ -6,6 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument
+from phantomdb.core.support import system
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.protocol.sockets import is_far
 
@@ -18,7 +19,7 @@ def secret_of(file: Path) -> bytes:
         with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="ascii") as target:
             target.write(f"{curve.written(curve.new_key())}\n")
             target.flush()
-            os.fsync(target.fileno())
+            system.sync(target.fileno())
         with suppress(FileExistsError):                      # another server was faster
             os.link(fresh, file)
         fresh.unlink()

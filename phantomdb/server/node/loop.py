@@ -11,9 +11,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import logging
-import select
 import socket
-import struct
 import threading
 import time
 from collections.abc import Mapping, Sequence
@@ -23,10 +21,11 @@ from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend
 from phantomdb.core.frontends.interfaces import FIRST_BYTES, HostedFrontend
+from phantomdb.core.support.events import ENDED, READABLE, WRITABLE
 from phantomdb.core.support.machine import processor_count
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.frames import is_greeting
-from phantomdb.protocol.sockets import ask_whether_alive
+from phantomdb.protocol.sockets import ask_whether_alive, peer_user
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.client import Origin
 from phantomdb.server.node import gate
@@ -58,7 +57,6 @@ log = logging.getLogger("phantomdb.server")
 _TLS_HELLO = b"\x16\x03"
 _FAR = ("MongoDB's protocol needs TLS for other machines: phantomdb serve --certificate, and tls=true in the "
         "client's URL")
-_CREDENTIALS = struct.Struct("3i")
 
 
 class NodeServer(ServerState):
@@ -79,20 +77,20 @@ class NodeServer(ServerState):
         self._is_closing = False
         # Consensus needs the interpreter all the time, and on a single processor the client could not run meanwhile.
         is_eager = database.store.replica is None and processor_count() > 1
-        self._eager_poll = EagerPoll(self._epoll).poll if is_eager else self._epoll.poll
+        self._eager_poll = EagerPoll(self._poller).poll if is_eager else self._poller.poll
         self._keys_may_differ = self.admission.keys.watch()
         self._has_served = False
         self._rests_until_s = 0.0                            # no connections are accepted until then; 0: they are
         self.empty_since: float | None = time.monotonic()    # when the last connection closed; None: some are open
         for number, listener in self._listeners.items():
             listener.setblocking(False)
-            self._epoll.register(number, select.EPOLLIN)
+            self._poller.register(number, READABLE)
         self._woken_number = self._woken.fileno()
-        self._epoll.register(self._woken_number, select.EPOLLIN)
+        self._poller.register(self._woken_number, READABLE)
         if self.changes.woken >= 0:
-            self._epoll.register(self.changes.woken, select.EPOLLIN)
+            self._poller.register(self.changes.woken, READABLE)
         if self.across_nodes is not None:
-            self._epoll.register(self.across_nodes.woken, select.EPOLLIN)
+            self._poller.register(self.across_nodes.woken, READABLE)
         self.admission.ports.add(self)
 
     def start(self) -> None:
@@ -140,11 +138,11 @@ class NodeServer(ServerState):
         if self.brief_waits.queues and (left_s := self.brief_waits.expire()) is not None:
             timeout_s = left_s if timeout_s is None else min(timeout_s, left_s)
         if self._tasks:
-            events = self._epoll.poll(0)
+            events = self._poller.poll(0)
         elif self.pool.is_idle and self.changes.is_idle:     # a busy thread needs the interpreter and a processor
             events = self._eager_poll(timeout_s)
         else:
-            events = self._epoll.poll(timeout_s)
+            events = self._poller.poll(timeout_s)
         try:
             if events and self._keys_may_differ():
                 self.admission.keys.look()                   # the quick path relies on it
@@ -217,7 +215,7 @@ class NodeServer(ServerState):
         for peer in list(self._peers.values()):
             self._drop(peer)
         self.pool.close()
-        for thing in (self._epoll, self._waker, self._woken):
+        for thing in (self._poller, self._waker, self._woken):
             thing.close()
         self.admission.ports.discard(self)
         if self._owns_admission:
@@ -242,7 +240,7 @@ class NodeServer(ServerState):
             if plugin is not None and self._tls is not None:
                 from phantomdb.server.node.encrypted import encrypted
                 connection = encrypted(connection, self._tls)
-            self._epoll.register(connection.fileno(), select.EPOLLIN)
+            self._poller.register(connection.fileno(), READABLE)
         except OSError:                                      # the client has already left, or is another user
             connection.close()
             return
@@ -257,14 +255,14 @@ class NodeServer(ServerState):
         """Start or stop accepting connections; meanwhile clients wait in the backlog."""
         self._rests_until_s = 0.0 if wants else time.monotonic() + REST_S
         for number in self._listeners:
-            self._epoll.modify(number, select.EPOLLIN if wants else 0)
+            self._poller.modify(number, READABLE if wants else 0)
 
     def _serve(self, peer: Peer | WirePeer | _Newcomer, event: int) -> None:
         number = peer.connection.fileno()
         try:
-            if event & select.EPOLLOUT and not isinstance(peer, _Newcomer):
+            if event & WRITABLE and not isinstance(peer, _Newcomer):
                 peer.flush()
-            if event & (select.EPOLLIN | select.EPOLLHUP | select.EPOLLERR) and not (
+            if event & (READABLE | ENDED) and not (
                     self._meet(peer) if isinstance(peer, _Newcomer) else peer.read()):
                 self._drop(peer)
         except BlockingIOError:
@@ -329,7 +327,7 @@ class NodeServer(ServerState):
             return
         self.admit(peer.connection)
         with contextlib.suppress(OSError, ValueError):
-            self._epoll.unregister(number)
+            self._poller.unregister(number)
         peer.leave()
         if not self._peers:
             self.empty_since = time.monotonic()
@@ -354,8 +352,7 @@ def _origin(connection: socket.socket, address: tuple[str, int] | str) -> Origin
     if connection.family != socket.AF_UNIX:
         ask_whether_alive(connection)
         return Origin(address[0], is_far=gate.is_far(connection))
-    _, user, _ = _CREDENTIALS.unpack(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size))
-    if user != _user():
+    if peer_user(connection) != _user():
         raise PermissionError
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SENT_BYTES)
     return Origin(is_trusted=True)

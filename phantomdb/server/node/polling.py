@@ -6,20 +6,21 @@ for twice as many rounds.
 """
 from __future__ import annotations
 
-import select
 from time import perf_counter
+
+from phantomdb.core.support.events import Poller
 
 EAGER_S = 0.0001                         # for how long it asks again
 PASSED_MAX = 255                         # rounds in which it does not
 
 
 class EagerPoll:
-    def __init__(self, epoll: select.epoll) -> None:
-        self._poll = epoll.poll
+    def __init__(self, poller: Poller) -> None:
+        self._poll = poller.poll
         self._passed = self._to_pass = 0
 
     def poll(self, timeout_s: float | None) -> list[tuple[int, int]]:
-        """As epoll.poll()."""
+        """As Poller.poll()."""
         if self._to_pass:
             self._to_pass -= 1
             return self._poll(timeout_s)

@@ -2,7 +2,6 @@
 from __future__ import annotations
 
 import contextlib
-import select
 import socket
 import threading
 import time
@@ -10,6 +9,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from phantomdb.core.support.events import READABLE, WRITABLE, new_poller
 from phantomdb.server.node.brief_waits import BriefWaits
 from phantomdb.server.node.changes import Changes
 from phantomdb.server.node.sessions import Sessions
@@ -41,7 +41,7 @@ class ServerState:
             from phantomdb.server.node import across_nodes  # it loads the cluster's modules
             self.across_nodes = across_nodes.AcrossNodes(member)
         self.brief_waits = BriefWaits(self.soon)
-        self._epoll = select.epoll()
+        self._poller = new_poller()
         self._waker, self._woken = socket.socketpair()
         self._waker.setblocking(False)
         self._tasks: deque[Callable[[], object]] = deque()   # of soon()
@@ -80,5 +80,4 @@ class ServerState:
     def watch(self, connection: socket.socket, *, reads: bool, writes: bool) -> None:
         """Set whether the loop reads the connection, and whether it flushes it when the socket becomes writable."""
         with contextlib.suppress(OSError, ValueError):
-            self._epoll.modify(connection.fileno(), (select.EPOLLIN if reads else 0) | (
-                select.EPOLLOUT if writes else 0))
+            self._poller.modify(connection.fileno(), (READABLE if reads else 0) | (WRITABLE if writes else 0))

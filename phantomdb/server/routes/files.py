@@ -1,13 +1,13 @@
 """POST /import: loads a file into a table, like `phantomdb import`. The console uses it."""
 from __future__ import annotations
 
-import tempfile
 from typing import IO, Any, Literal
 
 import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.query.sessions.session import Session
+from phantomdb.core.support import system
 from phantomdb.server.failures import WrongMediaType
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
@@ -48,7 +48,7 @@ async def post(call: Call[None]) -> Response:
     if call.request.headers.get("content-type", "").partition(";")[0].strip().lower() != MEDIA_TYPE:
         raise WrongMediaType(f"send the file with Content-Type: {MEDIA_TYPE}")
     caller, options = call.service.caller(call.request), call.service.database.options
-    with tempfile.TemporaryFile(dir=options.temporary_folder) as file:
+    with system.temporary_file(options.temporary_folder) as file:
         async for piece in call.request.stream():            # 64 KiB
             call.service.callers.require(caller)
             file.write(piece)
@@ -64,7 +64,7 @@ def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
     session.require_writing("load files")
     form = Form(upload.format, upload.delimiter, None, upload.null, upload.header, upload.encoding, upload.skip,
                 upload.decimal, upload.dates, upload.sheet)
-    job = Import(f"/proc/self/fd/{file.fileno()}", form, Name.parse(upload.table), upload.mode,
+    job = Import(system.path_of(file), form, Name.parse(upload.table), upload.mode,
                  file_name=upload.file or "file", is_trial=upload.dry_run, caller="request")
     done = Importer(session.frontend("sql"), job, Quiet).run()
     preview: list[Any] = [list(row) for row in done.shown]
