@@ -14,6 +14,7 @@
 #   make clean      remove what was built; the virtual environment stays (make distclean removes it too)
 
 PYTHON ?= python3
+NEWEST_PYTHON := 3.14
 VENV ?= .venv
 BIN := $(VENV)/bin
 PIP := $(BIN)/python -m pip --disable-pip-version-check
@@ -62,8 +63,8 @@ unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 .PHONY: help build extensions build-tested demo serve cluster test test-fast test-long test-long-sample test-debug \
-        test-shortcuts test-spread test-address test-lowest test-newest engines lint bench docs wheel \
-        debug lock upgrade clean distclean
+        test-shortcuts test-spread test-portable test-address test-lowest test-newest test-python engines lint \
+        bench docs wheel debug lock upgrade clean distclean
 
 help:
 	@sed -n '3,15s/^# *//p' Makefile
@@ -138,7 +139,12 @@ test-spread: build-tested
 	@echo "== tests, a sample with every table spread"
 	@$(BIN)/pytest -q --spread -n logical --dist worksteal $(SPREAD_SAMPLE)
 
-test-long: lint engines test-shortcuts test-debug test-address test-newest
+# What runs on macOS in place of Linux's own calls (core/support/system.py).
+test-portable: build-tested
+	@echo "== tests, fast tier, with the portable twins"
+	@PHANTOMDB_PORTABLE=1 $(MAKE) --no-print-directory test-fast
+
+test-long: lint engines $(VENV)/.cross test-shortcuts test-portable test-debug test-address test-newest test-python
 	@echo "== tests, with every table spread"
 	@$(BIN)/pytest -q --spread -n logical --dist worksteal $(SPREAD_TESTS)
 	@if $(BIN)/python -c 'import sys; sys.exit(sys.version_info >= (3, 13))'; then $(MAKE) test-lowest; fi
@@ -181,6 +187,18 @@ test-lowest test-newest: test-%: build
 	@build/$*/bin/python -m pip --disable-pip-version-check install -q $(CONSTRAINTS) build/$*/*.whl $(RANGE_TOOLS)
 	@build/$*/bin/python -m pytest -q -W default $(PARALLEL) $(RANGE_TESTS)
 
+# The newest Python, in an environment of its own; its extensions lie beside the others. If it is not on the PATH,
+# micromamba or else uv fetches it.
+build/python/bin/python$(NEWEST_PYTHON):
+	@echo "== Python $(NEWEST_PYTHON)"
+	@if python$(NEWEST_PYTHON) -V >/dev/null 2>&1; then python$(NEWEST_PYTHON) -m venv build/python; \
+	elif command -v micromamba >/dev/null; then micromamba create -qy -p "$(CURDIR)/build/python" -c conda-forge \
+	  python=$(NEWEST_PYTHON); \
+	else $(PIP) install -q uv && $(BIN)/uv venv -q --python $(NEWEST_PYTHON) build/python; fi
+
+test-python: build-tested | build/python/bin/python$(NEWEST_PYTHON)
+	@$(MAKE) --no-print-directory test-fast PYTHON=build/python/bin/python$(NEWEST_PYTHON) VENV=build/python-venv
+
 # Spark with its JVM, and Ray: too large for every test run. pyspark would overwrite the files of pyspark-client.
 build/engines/.installed: $(LOCK) | build-tested
 	@echo "== pyspark and Ray"
@@ -191,7 +209,7 @@ build/engines/.installed: $(LOCK) | build-tested
 
 engines: build/engines/.installed
 
-$(VENV)/.bench $(VENV)/.docs $(VENV)/.wheel: $(VENV)/.%: pyproject.toml $(LOCK) $(VENV)/.installed
+$(VENV)/.bench $(VENV)/.cross $(VENV)/.docs $(VENV)/.wheel: $(VENV)/.%: pyproject.toml $(LOCK) $(VENV)/.installed
 	@echo "== what make $* needs"
 	@$(INSTALL) --no-build-isolation -e '.[$*]'
 	@touch $@
@@ -222,7 +240,7 @@ COMPILE = UV_CUSTOM_COMPILE_COMMAND="make lock" $(BIN)/uv pip compile -q --unive
 lock upgrade: | $(VENV)/.environment
 	@$(PIP) install -q uv
 	@$(COMPILE) $(if $(filter upgrade,$@),--upgrade) --extra test --extra demo --extra bench \
-	  --extra docs --extra engines --extra wheel pyproject.toml -o $(LOCK) >/dev/null
+	  --extra cross --extra docs --extra engines --extra wheel pyproject.toml -o $(LOCK) >/dev/null
 	@mkdir -p build; rm -f build/lowest.txt          # else its versions would stay
 	@$(COMPILE) --no-deps --resolution lowest-direct pyproject.toml -o build/lowest.txt >/dev/null
 	@printf '%s\n' $(RANGE_TOOLS) | $(COMPILE) $(if $(filter upgrade,$@),--upgrade) -c build/lowest.txt pyproject.toml - \
@@ -231,7 +249,7 @@ lock upgrade: | $(VENV)/.environment
 clean:
 	rm -rf build dist clients/javascript/dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache asv_bench/.asv
 	find core frontends cluster tests asv_bench phantomdb -name '*.so' -delete -o -name __pycache__ -prune -exec rm -rf {} +
-	rm -f $(VENV)/.installed $(VENV)/.tools-for-tests $(VENV)/.bench $(VENV)/.docs $(VENV)/.wheel
+	rm -f $(VENV)/.installed $(VENV)/.tools-for-tests $(VENV)/.bench $(VENV)/.cross $(VENV)/.docs $(VENV)/.wheel
 
 distclean: clean
 	rm -rf $(VENV) clients/javascript/node_modules

@@ -1,0 +1,87 @@
+"""The extensions compile for machines that we do not have, by zig: Apple silicon, and Linux on arm64."""
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+import sysconfig
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from phantomdb.protocol import sockets
+
+pytestmark = pytest.mark.long
+
+ROOT = Path(__file__).resolve().parent.parent
+GENERATED = ROOT / "build" / "release" / "cython"
+HEADERS = ROOT / "core" / "_ext" / "storage"
+APPLE, ARM = "aarch64-macos", "aarch64-linux-musl"
+
+# It ends with 0 if the processor's instructions give the check value of RFC 3720, by whole words and by single bytes.
+CHECKSUM = """
+#include "platform.h"
+int main(void) { return !(crc32c_in_hardware() && crc32c_hardware(0, "123456789", 9) == 0xE3069283); }
+"""
+
+
+def compiled(target: str, source: Path, output: Path, *options: str) -> Path:
+    command = [sys.executable, "-m", "ziglang", "cc", "-target", target, "-std=gnu11", "-g0", "-fno-sanitize=undefined",
+               f"-I{HEADERS}", "-Werror=implicit-function-declaration", *options, str(source), "-o", str(output)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, f"{source.name}\n{done.stderr[-4000:]}"
+    return output
+
+
+def written(folder: Path, text: str) -> Path:
+    (folder / "program.c").write_text(text)
+    return folder / "program.c"
+
+
+def test_every_extension_compiles_for_apple_silicon(tmp_path: Path) -> None:
+    """Against the headers of macOS, but with this machine's Python.h."""
+    sources = sorted(GENERATED.rglob("*.c"))
+    assert len(sources) > 100
+
+    def check(number: int) -> None:
+        compiled(APPLE, sources[number], tmp_path / f"{number}.o", "-c", "-O0", f"-I{sysconfig.get_path('include')}")
+
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        list(pool.map(check, range(len(sources))))
+
+
+def test_macos_has_the_calls_and_numbers_that_we_count_on(tmp_path: Path) -> None:
+    """system.h would do without F_FULLFSYNC in silence, and Python has no names for the credentials of a peer."""
+    program = f"""
+        #include "system.h"
+        #include <stddef.h>
+        #include <sys/ucred.h>
+        #include <sys/un.h>
+        _Static_assert(F_FULLFSYNC && F_PREALLOCATE, "files");
+        _Static_assert(SOL_LOCAL == {sockets.SOL_LOCAL} && LOCAL_PEERCRED == {sockets.LOCAL_PEERCRED}, "option");
+        _Static_assert(sizeof(struct xucred) == {sockets.XUCRED_BYTES} && offsetof(struct xucred, cr_uid) == 4, "user");
+        _Static_assert(sizeof(((struct sockaddr_un *)0)->sun_path) > {sockets.PATH_BYTES_MAX}, "path");
+    """
+    compiled(APPLE, written(tmp_path, program), tmp_path / "program.o", "-c")
+
+
+def test_the_build_tells_a_whole_library_of_macos_from_one_cut_short(tmp_path: Path) -> None:
+    library = compiled(APPLE, written(tmp_path, "int one(void) { return 1; }"), tmp_path / "one.so", "-shared")
+    program = "import pathlib, setup, sys; print(setup.is_whole(pathlib.Path(sys.argv[1])))"
+    for size, is_whole in (library.stat().st_size, True), (library.stat().st_size - 1, False), (40, False):
+        os.truncate(library, size)
+        assert subprocess.check_output([sys.executable, "-c", program, library], cwd=ROOT, text=True) == f"{is_whole}\n"
+
+
+@pytest.mark.parametrize("target", [APPLE, ARM])
+def test_arm64_gets_its_crc_instructions(target: str, tmp_path: Path) -> None:
+    assembly = compiled(target, written(tmp_path, CHECKSUM), tmp_path / "program.s", "-S", "-O1").read_text()
+    assert "crc32cx" in assembly and "crc32cb" in assembly
+
+
+@pytest.mark.skipif(not shutil.which("qemu-aarch64"), reason="needs qemu-aarch64 (Debian: qemu-user)")
+def test_arm64_computes_the_same_checksum(tmp_path: Path) -> None:
+    program = compiled(ARM, written(tmp_path, CHECKSUM), tmp_path / "program", "-O2")
+    subprocess.run(["qemu-aarch64", program], check=True)
