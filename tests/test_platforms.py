@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from phantomdb.protocol import sockets
+from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.long
 
-ROOT = Path(__file__).resolve().parent.parent
 GENERATED = ROOT / "build" / "release" / "cython"
 HEADERS = ROOT / "core" / "_ext" / "storage"
 APPLE, ARM = "aarch64-macos", "aarch64-linux-musl"

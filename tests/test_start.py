@@ -21,8 +21,8 @@ OPENING = {
         status transactions tree value_log""",
     "core._ext.storage.cursors": "gaps merge read_cursor scan",
     "core._ext.storage.disk": "bridge files folders",
-    "core._ext.storage.log.writer": "cut reader recovery replay segments writer",
-    "core._ext.storage.memtable.memtable": "memtable sort",
+    "core._ext.storage.log": "cut reader recovery replay segments writer",
+    "core._ext.storage.memtable": "memtable sort",
     "core._ext.storage.replicas": "quorum",
     "core._ext.storage.sstable": "block cache compression cursor frames reader table writer",
     "core._ext.storage.transactions": "claims own_rows read_set runs spilled transaction validation write_set",
@@ -32,7 +32,7 @@ OPENING = {
     "core.storage": """
         background file_names limits locks manifest picker store store_files stored_options term timestamps transactions
         tree""",
-    "core.support": "declarations hints machine resource shortcuts standard_files stopping structs",
+    "core.support": "declarations hints machine resource shortcuts standard_files stopping structs system",
 }
 STATEMENT = {
     "": "frontends plugin",
