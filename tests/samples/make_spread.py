@@ -11,9 +11,8 @@ from phantomdb.cluster import identity
 from phantomdb.cluster.groups.splits import Splits
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.spread.participant import Participant
-from tests.cluster.groups.test_splits import begin_split, split
 from tests.support.cluster.servers import eventually
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.spread_nodes import Cluster, begin_split, split
 
 
 def refuse(*_arguments: object, **_options: object) -> int:

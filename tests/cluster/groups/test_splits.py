@@ -20,10 +20,9 @@ from phantomdb.cli.app import app
 from phantomdb.cluster import recovery
 from phantomdb.cluster.groups.splits import Splits
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.storage.spread.splits import committed_split
 from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import eventually, status
-from tests.support.cluster.spread_nodes import ACCOUNTS, Cluster
+from tests.support.cluster.spread_nodes import ACCOUNTS, Cluster, begin_split, is_over, split
 
 
 def command(cluster: Cluster, name: str, *words: object) -> str:
@@ -33,25 +32,6 @@ def command(cluster: Cluster, name: str, *words: object) -> str:
 
 def balance(cluster: Cluster) -> dict[str, Any]:
     return status(cluster.any)["spread"]["balance"]
-
-
-def begin_split(cluster: Cluster, number: int) -> None:
-    cluster.change_map(lambda known: known.with_group(replace(known.by_number[number], is_splitting=True)))
-
-
-def is_over(cluster: Cluster, number: int, trees: int) -> bool:
-    """Whether each replica has dropped the upper half."""
-    replicas = cluster.replicas(number)
-    splits = [committed_split(replica.store, number) for replica in replicas]
-    return all(split and split[1:] == (trees, False) for split in splits) and not any(
-        table.entry_count for replica in replicas for table in replica.store.tree.tables()
-        if table.partition >= number + trees)
-
-
-def split(cluster: Cluster, number: int, trees: int) -> None:
-    """`trees`: of each half."""
-    begin_split(cluster, number)
-    eventually(lambda: is_over(cluster, number, trees))
 
 
 @contextmanager

@@ -4,12 +4,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
+from msgspec.structs import replace
+
 import phantomdb
 from phantomdb.client.cluster import compared_groups
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.cluster.groups.keeper import Groups
 from phantomdb.cluster.groups.map import GroupMap
 from phantomdb.cluster.replica import LocalReplica
+from phantomdb.core.storage.spread.splits import committed_split
 from tests.support.cluster.servers import Nearby, are_equal, eventually, groups_are_whole, spread, status
 
 SMALL_LOG = {"log_kept_bytes": 0, "log_segment_bytes": 256 << 10}
@@ -84,3 +87,22 @@ class Cluster:
         known = self.groups(min(self.nodes)).refresh()
         return all(self.groups(number).leader(group.number) == group.leader
                    for group in known.groups for number in self.nodes)
+
+
+def begin_split(cluster: Cluster, number: int) -> None:
+    cluster.change_map(lambda known: known.with_group(replace(known.by_number[number], is_splitting=True)))
+
+
+def is_over(cluster: Cluster, number: int, trees: int) -> bool:
+    """Whether each replica has dropped the upper half."""
+    replicas = cluster.replicas(number)
+    splits = [committed_split(replica.store, number) for replica in replicas]
+    return all(split and split[1:] == (trees, False) for split in splits) and not any(
+        table.entry_count for replica in replicas for table in replica.store.tree.tables()
+        if table.partition >= number + trees)
+
+
+def split(cluster: Cluster, number: int, trees: int) -> None:
+    """`trees`: of each half."""
+    begin_split(cluster, number)
+    eventually(lambda: is_over(cluster, number, trees))
