@@ -18,6 +18,11 @@ NOT_RAISED_IN_PROGRAMS = ("cli/", "cluster/", "frontends/document/wire/", "front
 CAUGHT_INSIDE = {"NotPlain", "StorageFailed"}
 
 
+def module_name(path: Path) -> str:
+    """Without `__init__`: under that name a package would be imported again, and define its errors a second time."""
+    return ".".join(("phantomdb", *path.with_suffix("").parts)).removesuffix(".__init__")
+
+
 def defined_errors() -> list[type[errors.PhantomError]]:
     """All classes of the package that derive from PhantomError, found by the names of their bases."""
     paths = {path for folder in ("", "core", "frontends", "cluster") for path in (PACKAGE / folder).rglob("*.py")}
@@ -27,7 +32,7 @@ def defined_errors() -> list[type[errors.PhantomError]]:
     names = {"PhantomError"}
     while more := {name for _, name, bases in classes if bases & names} - names:
         names |= more
-    candidates = [getattr(import_module(".".join(("phantomdb", *path.with_suffix("").parts))), name)
+    candidates = [getattr(import_module(module_name(path)), name)
                   for path, name, _ in classes if name in names - CAUGHT_INSIDE]
     return [candidate for candidate in candidates if issubclass(candidate, errors.PhantomError)]
 
