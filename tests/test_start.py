@@ -90,14 +90,14 @@ def named(*lists: dict[str, str]) -> set[str]:
             for package, names in found.items() for name in names.split()}
 
 
-def test_opening(folder: Path) -> None:
+def test_opening_loads_only_the_listed_modules(folder: Path) -> None:
     loaded = run(folder)
     assert {name for name in loaded if name.startswith("phantomdb.")} <= named(OPENING)
     assert not loaded & HEAVY
 
 
 @pytest.mark.parametrize("is_new", [False, True], ids=["with tables", "new"])
-def test_first_statement(folder: Path, tmp_path: Path, is_new: bool) -> None:
+def test_a_first_statement_loads_only_the_listed_modules(folder: Path, tmp_path: Path, is_new: bool) -> None:
     loaded = run(tmp_path if is_new else folder, "assert db.sql('SELECT 1').fetchall() == [(1,)]")
     own = {name for name in loaded if name.startswith("phantomdb.") and not name.startswith("phantomdb.frontends.sql")}
     assert own <= named(OPENING, STATEMENT)

@@ -144,7 +144,7 @@ def compare(module: ModuleType, stub: str) -> list[str]:
     return problems
 
 
-def test_there_are_extensions() -> None:
+def test_the_list_of_extensions_is_not_empty() -> None:
     assert EXTENSIONS, "no .pyx found: this test would pass on nothing"
 
 
@@ -169,7 +169,7 @@ def test_no_stub_without_extension() -> None:
     ("class C:\n    def m(self, x: int) -> int: ...\nX: int\n", "f: not in the stub"),
     ("def f(a: int, b: int) -> int: ...\nclass C:\n    def m(self, x: int) -> int: ...\nX: int\nY: int\n", "Y: in the"),
 ])
-def test_the_comparison_itself(stub: str, complaint: str | None) -> None:
+def test_the_comparison_finds_a_wrong_stub(stub: str, complaint: str | None) -> None:
     module = ModuleType("sample")
 
     def f(a: int, b: int) -> int:

@@ -194,7 +194,7 @@ RULES: list[Rule] = [layout, header, exception_clauses, banned, portable, layers
 
 
 @pytest.mark.parametrize("rule", RULES, ids=lambda rule: rule.__name__)
-def test_house_rule(rule: Rule) -> None:
+def test_each_file_keeps_the_rule(rule: Rule) -> None:
     problems = [f"{path.relative_to(ROOT)}:{line}: {what}"
                 for path in project_files() for line, what in rule(path, path.read_text("utf-8"))]
     assert not problems, "\n" + "\n".join(problems)
@@ -228,7 +228,7 @@ def test_house_rule(rule: Rule) -> None:
     (support_by_name, "tests/a.py", "sys.path.insert(0, here)\n"),
     (support_by_name, "tests/a.py", "from tests.core.test_database import run\n"),
 ])
-def test_rule_can_fail(rule: Rule, name: str, text: str) -> None:
+def test_a_rule_objects_to_a_bad_sample(rule: Rule, name: str, text: str) -> None:
     assert list(rule(ROOT / name, text))
 
 
@@ -240,7 +240,7 @@ def test_rule_can_fail(rule: Rule, name: str, text: str) -> None:
     "cdef object f(int a):\n    return a\n",
     "cdef void (*callback)(int) noexcept nogil\n",
 ])
-def test_exception_clauses_accepts(code: str) -> None:
+def test_right_exception_clauses_are_accepted(code: str) -> None:
     assert not list(exception_clauses(Path("a.pyx"), code))
 
 

@@ -75,11 +75,11 @@ def only(folder: Path, pattern: str) -> Path:
     return max(folder.glob(pattern), key=lambda path: path.stat().st_size)
 
 
-def test_version(command: Command) -> None:
+def test_version_prints_the_package_version(command: Command) -> None:
     assert command("version").output == f"phantomdb {phantomdb.__version__}\n"
 
 
-def test_tree_by_level(command: Command, folder: Path) -> None:
+def test_inspect_shows_the_tree_by_level(command: Command, folder: Path) -> None:
     found = command("inspect", folder, "--json").json
     assert len(found["partitions"]) == 2
     levels = [level for levels in found["partitions"] for level in levels]
@@ -114,7 +114,7 @@ def test_looking_needs_no_lock(command: Command, folder: Path) -> None:
     assert refused.errors.endswith("[locked]\n")
 
 
-def test_table_file(command: Command, folder: Path) -> None:
+def test_inspect_shows_the_entries_of_a_table_file(command: Command, folder: Path) -> None:
     entries = []
     for path in sorted(folder.glob("*.table")):
         found = command("inspect", path, "--json", "--limit", "1000").json
@@ -131,7 +131,7 @@ def test_table_file(command: Command, folder: Path) -> None:
     assert "value0" in command("inspect", path).output
 
 
-def test_log_file(command: Command, folder: Path) -> None:
+def test_inspect_shows_the_operations_of_a_log_file(command: Command, folder: Path) -> None:
     found = [command("inspect", path, "--json", "--limit", "10000").json for path in sorted(folder.glob("*.log"))]
     operations = [operation for segment in found for operation in segment["operations"]]
     tail = [operation for operation in operations if operation["key"].startswith("ktail")]
@@ -141,14 +141,14 @@ def test_log_file(command: Command, folder: Path) -> None:
     assert "ends with" in command("inspect", path, "--limit", "2").output
 
 
-def test_value_file(command: Command, folder: Path) -> None:
+def test_inspect_shows_the_records_of_a_value_file(command: Command, folder: Path) -> None:
     found = command("inspect", only(folder, "*.values"), "--json").json
     assert [(record["key"], record["value_bytes"], record["checksum"]) for record in found["records"]] \
         == [("klarge", 100_000, "right")]
     assert "klarge" in command("inspect", only(folder, "*.values")).output
 
 
-def test_manifest(command: Command, folder: Path) -> None:
+def test_inspect_shows_the_records_of_a_manifest(command: Command, folder: Path) -> None:
     path = only(folder, "MANIFEST-*")
     found = command("inspect", path, "--json", "--limit", "1000").json
     assert found["records"][0]["kind"] == "snapshot"
@@ -156,12 +156,12 @@ def test_manifest(command: Command, folder: Path) -> None:
     assert "snapshot" in command("inspect", path, "--limit", "1000").output
 
 
-def test_stats(command: Command, folder: Path) -> None:
+def test_stats_prints_text_or_json(command: Command, folder: Path) -> None:
     assert command("stats", folder, "--json").json["partitions"] == 2
     assert "space amplification" in command("stats", folder).output
 
 
-def test_compact(command: Command, folder: Path) -> None:
+def test_compact_keeps_the_data(command: Command, folder: Path) -> None:
     assert command("compact", folder).output.startswith("compacted")
     levels = command("inspect", folder, "--json").json["partitions"]
     assert sum(bool(level["tables"]) for level in levels[0]) == 1
@@ -180,13 +180,13 @@ def test_a_folder_without_database(command: Command, tmp_path: Path, verb: str) 
     assert list(tmp_path.iterdir()) == []       # looking makes nothing
 
 
-def test_an_unknown_file(command: Command, tmp_path: Path) -> None:
+def test_inspect_refuses_an_unknown_file(command: Command, tmp_path: Path) -> None:
     path = tmp_path / "notes.txt"
     path.write_text("?")
     assert command("inspect", path).errors.endswith("[invalid_argument]\n")
 
 
-def test_damage_is_named(command: Command, folder: Path) -> None:
+def test_inspect_names_a_damaged_file(command: Command, folder: Path) -> None:
     path = only(folder, "MANIFEST-*")
     data = bytearray(path.read_bytes())
     data[60] ^= 1
@@ -197,7 +197,7 @@ def test_damage_is_named(command: Command, folder: Path) -> None:
     assert result.errors.endswith("[corruption]\n")
 
 
-def test_verify_and_repair(command: Command, folder: Path) -> None:
+def test_verify_finds_damage_and_repair_mends_it(command: Command, folder: Path) -> None:
     assert command("verify", folder).status == 0
     path = only(folder, "*.table")
     data = bytearray(path.read_bytes())
@@ -212,7 +212,7 @@ def test_verify_and_repair(command: Command, folder: Path) -> None:
         assert db.kv.get(b"tail1") == b"one"
 
 
-def test_verify_for_programs(command: Command, folder: Path) -> None:
+def test_verify_prints_json_or_plain_text(command: Command, folder: Path) -> None:
     found = command("verify", folder, "--json").json
     assert found["problems"] == []
     assert found["tables"] == len(list(folder.glob("*.table")))
@@ -256,7 +256,7 @@ def test_repair_reports_what_is_lost(command: Command, folder: Path) -> None:
     assert command("stats", folder).status == command("compact", folder).status == 0
 
 
-def test_repair_in_words(command: Command, folder: Path) -> None:
+def test_repair_says_what_it_has_kept(command: Command, folder: Path) -> None:
     path = only(folder, "*.table")
     data = bytearray(path.read_bytes())
     data[20] ^= 4
@@ -275,7 +275,7 @@ def test_a_database_in_use_is_not_touched(command: Command, folder: Path) -> Non
             assert result.errors.endswith("[locked]\n")
 
 
-def test_wrong_usage(command: Command, tmp_path: Path) -> None:
+def test_wrong_usage_exits_with_status_2(command: Command, tmp_path: Path) -> None:
     assert command("inspect", tmp_path / "nothing").status == 2
     assert command("inspect").status == 2
 
@@ -307,7 +307,7 @@ def test_restore_leaves_the_backup_as_it_is(command: Command, tmp_path: Path) ->
         assert db.kv.get(b"7") == b"9"
 
 
-def test_backup_and_restore(command: Command, folder: Path, tmp_path: Path) -> None:
+def test_restore_gives_what_backup_has_saved(command: Command, folder: Path, tmp_path: Path) -> None:
     saved, back = tmp_path / "saved", tmp_path / "back"
     assert command("backup", folder, saved).status == 0
     with phantomdb.open(folder) as db:

@@ -185,7 +185,7 @@ def test_queries_and_views_to_standard_output(command: Command) -> None:
 
 # ---------------------------------------------------------------- new tables
 
-def test_types_are_discovered(command: Command, tmp_path: Path) -> None:
+def test_import_discovers_the_types_of_columns(command: Command, tmp_path: Path) -> None:
     file = write(tmp_path / "My File-1.csv", "ID,Price,When,Flag,Zip,Note\n1,1.5,2024-01-01,true,00501,\n"
                                              "3000000000,2,2024-02-30,f,10001,x\n")
     assert command("import", file, "--primary-key", "id") == 0, command.errors
@@ -237,7 +237,8 @@ def test_json_lines_make_a_table(command: Command, tmp_path: Path) -> None:
     assert command.sql("SELECT * FROM x") == [(1, "x", None), (None, "{}", {"d": [1]}), (None, None, "text")]
 
 
-def test_standard_input(command: Command, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_import_from_standard_input_needs_a_table_name(command: Command, tmp_path: Path,
+                                                       monkeypatch: pytest.MonkeyPatch) -> None:
     with open(write(tmp_path / "x.csv", "a,b\n1,x\n"), encoding="utf-8") as file:
         monkeypatch.setattr(sys, "stdin", file)
         assert command("import", "-") == 1 and "use --table" in command.errors
@@ -368,7 +369,7 @@ def test_a_missing_file_makes_no_database(command: Command, tmp_path: Path) -> N
 BAD = "a,b\n1,2\nx,3\n4,5\n1,9\n,7\n8,\n"
 
 
-def test_all_or_nothing(command: Command, tmp_path: Path) -> None:
+def test_a_bad_line_leaves_the_table_unchanged(command: Command, tmp_path: Path) -> None:
     command.sql("CREATE TABLE t (a int PRIMARY KEY, b int CHECK (b < 9)); INSERT INTO t VALUES (100, 1)")
     file = write(tmp_path / "t.csv", BAD)
     for mode, kept in (("--append", "nothing was imported"), ("--replace", "the old rows are still there")):

@@ -100,7 +100,7 @@ def looking(shared: phantomdb.Database) -> Talk:
     ("/* ; /* ; */ ; */ x;", ["/* ; /* ; */ ; */ x;"], ""), ('"a;""b";', ['"a;""b";'], ""), ("-- x;\n", [], "-- x;\n"),
     ("", [], ""), (";;", [";", ";"], ""),
 ])
-def test_where_statements_end(text: str, statements: list[str], rest: str) -> None:
+def test_input_is_split_where_statements_end(text: str, statements: list[str], rest: str) -> None:
     whole, by_line = StatementScanner(), StatementScanner()
     assert (whole.feed(text), whole.pending) == (statements, rest)
     assert [found for line in text.splitlines(keepends=True) for found in by_line.feed(line)] == statements
@@ -108,7 +108,7 @@ def test_where_statements_end(text: str, statements: list[str], rest: str) -> No
 
 
 @given(st.lists(st.sampled_from(["'", '"', "$$", "--", "/*", "*/", "\\", "E'", ";", "a", " ", "\n"])))
-def test_nothing_is_lost(parts: list[str]) -> None:
+def test_splitting_input_loses_no_text(parts: list[str]) -> None:
     """And lines give the same as the whole text."""
     text = "".join(parts)
     whole, by_line = StatementScanner(), StatementScanner()
@@ -119,7 +119,7 @@ def test_nothing_is_lost(parts: list[str]) -> None:
 
 # ---------------------------------------------------------------- results
 
-def test_tables(talk: Talk) -> None:
+def test_results_are_printed_as_tables_or_expanded(talk: Talk) -> None:
     assert talk("select id, name, price from item order by id") == (
         " id | name  | price\n----+-------+-------\n  1 | apple |  0.50\n  2 | pear  |  NULL\n(2 rows)\n")
     assert talk("insert into item values (3); delete from item where id = 3; begin; commit;") == (
@@ -140,7 +140,7 @@ def test_wide_and_hostile_text() -> None:
 @pytest.mark.parametrize(("name", "expected"), [
     ("csv", 'id,name\n1,"a|b\n"\n2,\n'), ("jsonl", '{"id":1,"name":"a|b\\n"}\n{"id":2,"name":null}\n'),
     ("markdown", "| id | name |\n|---:|---|\n| 1 | a\\|b<br> |\n| 2 | NULL |\n")])
-def test_formats(talk: Talk, name: str, expected: str) -> None:
+def test_format_chooses_how_results_are_printed(talk: Talk, name: str, expected: str) -> None:
     text = "values (1, E'a|b\\n'), (2, null)"
     assert talk(f"\\format {name}\ncreate table t (id int, name text); insert into t {text}; table t;") == expected
     assert "there is no format" not in talk.errors
@@ -165,7 +165,7 @@ def test_an_error_shows_its_place(looking: Talk) -> None:
     assert lines[1] == "LINE 2:        nam from item;" and lines[2] == " " * 15 + "^"
 
 
-def test_hints(looking: Talk) -> None:
+def test_errors_are_printed_with_hint_and_detail(looking: Talk) -> None:
     talk = looking
     for text, hint in (
             ("selct 1", "did you mean SELECT?"), ("select * fro item", "did you mean FROM?"),
@@ -203,7 +203,7 @@ def test_an_error_undoes_the_open_transaction(talk: Talk, db: phantomdb.Database
 
 # ---------------------------------------------------------------- commands
 
-def test_describe_a_table(looking: Talk) -> None:
+def test_describe_shows_columns_and_constraints(looking: Talk) -> None:
     talk = looking
     shown = talk("\\d item")
     for line in ("Table public.item", " name   | character varying(20) | not null | 'x'::character varying",
@@ -227,7 +227,8 @@ def test_describe_a_table(looking: Talk) -> None:
     ("\\l", ["main"], []), ("\\df lower", ["lower", "text"], ["upper"]), ("\\?", ["\\timing", "\\copy"], []),
     ("\\h", ["CREATE TABLE"], []), ("\\h create in", ["CREATE [UNIQUE] INDEX"], ["SEQUENCE"]),
 ])
-def test_listings(looking: Talk, command: str, there: list[str], absent: list[str]) -> None:
+def test_listings_show_the_objects_of_their_kind(looking: Talk, command: str, there: list[str],
+                                                 absent: list[str]) -> None:
     words = looking(command)
     assert all(word in words for word in there) and not any(word in words for word in absent), words
 
@@ -243,7 +244,7 @@ def test_commands_that_cannot_be_done(looking: Talk, command: str, message: str)
     assert message in looking.errors
 
 
-def test_timing_and_explain(looking: Talk) -> None:
+def test_timing_and_explain_print_their_figures(looking: Talk) -> None:
     talk = looking
     assert "Time: " in talk("\\timing\nselect 1;\n\\timing off\n")
     assert "item_pkey" in talk("select * from item where id = 1;\n\\explain")
@@ -252,7 +253,8 @@ def test_timing_and_explain(looking: Talk) -> None:
     assert "Scan on sale" in talk("select *\nfrom sale\n\\explain\n")     # of what is not ended
 
 
-def test_files(talk: Talk, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_scripts_are_included_and_results_written_to_files(talk: Talk, tmp_path: Path,
+                                                           monkeypatch: pytest.MonkeyPatch) -> None:
     script, out = tmp_path / "x.sql", tmp_path / "out.txt"
     script.write_text("create table t (a int);\ninsert into t values (1),\n(2);\nselect sum(a) from t")
     assert "CREATE TABLE\nINSERT 2\n sum\n" in talk(f"\\i {script}\n")
@@ -294,7 +296,7 @@ def command_line(folder: Path, *arguments: str) -> list[str]:
     return [sys.executable, "-m", "phantomdb.cli", "shell", str(folder), *arguments]
 
 
-def test_in_a_pipe(tmp_path: Path) -> None:
+def test_a_piped_script_runs_and_its_error_sets_the_status(tmp_path: Path) -> None:
     done = run(tmp_path / "db", text="\ufeffcreate table t (a int); insert into t values (1);\nselect a from t")
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout == "CREATE TABLE\nINSERT 1\n a\n---\n 1\n(1 row)\n"
@@ -405,7 +407,7 @@ def keyboard(db: phantomdb.Database, tmp_path: Path, monkeypatch: pytest.MonkeyP
     return Keyboard(db, monkeypatch, tmp_path / "state")
 
 
-def test_typing(keyboard: Keyboard, tmp_path: Path) -> None:
+def test_typed_statements_run_and_enter_the_history(keyboard: Keyboard, tmp_path: Path) -> None:
     out = keyboard("select id\rfrom item\r  order by id;\rselect wrong;\r\\dt\rselect 5 as five; select 6;\r\\q\r")
     assert "┌────┐\n│ id │\n├────┤\n│  1 │\n│  2 │\n└────┘\n(2 rows)\n" in out
     assert 'column "wrong" does not exist' in keyboard.errors
@@ -447,7 +449,7 @@ def test_completion_knows_new_tables(keyboard: Keyboard) -> None:
     ("\\explain select * from it", ["item"], []),
     ("select s.| from item as i, sale as s", ["id", "item"], ["name"]), ("select nope.", [], ["id"]),
 ])
-def test_completion(looking: Talk, text: str, there: list[str], absent: list[str]) -> None:
+def test_keywords_and_names_are_completed(looking: Talk, text: str, there: list[str], absent: list[str]) -> None:
     completer = SqlCompleter()
     completer.load(looking.shell)
     before, _, after = text.partition("|")
@@ -462,7 +464,7 @@ def test_return_ends_whole_statements() -> None:
         assert is_complete(text) == expected, text
 
 
-def test_the_pager(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_only_long_output_goes_to_the_pager(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     paged = tmp_path / "paged"
     monkeypatch.setenv("PAGER", f"tee {paged}")
     out: Any = io.StringIO()
@@ -492,7 +494,7 @@ def test_leaving_is_no_error() -> None:
     assert not issubclass(Leave, PhantomError)
 
 
-def test_a_plain_prompt(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_shell_works_without_prompt_toolkit(monkeypatch: pytest.MonkeyPatch) -> None:
     """Without prompt_toolkit: lines up to the semicolon."""
     typed = iter(["SELECT 6", "* 7 AS found;", "\\q"])
     monkeypatch.setattr("builtins.input", lambda _prompt: next(typed))

@@ -23,7 +23,7 @@ KEY = curve.written(bytes(range(32)))
 OTHER = curve.written(bytes(32))
 
 
-def test_urls() -> None:
+def test_a_url_gives_servers_key_database_and_options() -> None:
     target = target_of(f"phantomdb://a%2Fb@one:1,two,[::1]:3/shop?server={KEY}&read=nearest&max_staleness_s=5")
     assert [server.address for server in target.servers._servers] == [("one", 1), ("two", 8643), ("::1", 3)]
     assert {server.key for server in target.servers._servers} == {bytes(range(32))}
@@ -99,7 +99,7 @@ def test_another_server_takes_over(nodes: Nodes) -> None:
         phantomdb.connect(nodes.url)
 
 
-def test_servers_name_others(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_finds_all_servers_from_one(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
     """Whoever knows one finds the rest."""
     real = Calls.call_hello
 

@@ -20,7 +20,7 @@ def url() -> Iterator[str]:
         yield url
 
 
-def test_all_languages(url: str) -> None:
+def test_sql_documents_and_keys_can_be_awaited(url: str) -> None:
     async def program() -> None:
         async with phantomdb.aio.connect(url) as db:
             assert (await db.sql("SELECT * FROM item WHERE id = ?", [1])).fetchall() == [(1, 0)]
@@ -37,7 +37,7 @@ def test_all_languages(url: str) -> None:
     asyncio.run(program())
 
 
-def test_transactions(url: str) -> None:
+def test_an_awaited_transaction_commits_or_rolls_back(url: str) -> None:
     async def add(txn: AsyncTransaction) -> None:
         price = (await txn.sql("SELECT price FROM item WHERE id = 1")).scalar()
         await txn.sql("UPDATE item SET price = ? WHERE id = 1", [price + 1])
@@ -76,7 +76,7 @@ def test_a_cancelled_task_stops_its_statement(url: str) -> None:
     assert time.monotonic() - begun < 60                     # the statement would take hours
 
 
-def test_live(url: str) -> None:
+def test_an_awaited_live_query_follows_commits(url: str) -> None:
     async def program() -> None:
         async with phantomdb.aio.connect(url) as db:
             sizes = []
@@ -90,7 +90,7 @@ def test_live(url: str) -> None:
     asyncio.run(program())
 
 
-def test_what_changes(url: str) -> None:
+def test_awaited_feeds_deliver_changes(url: str) -> None:
     async def program() -> None:
         async with phantomdb.aio.connect(url) as db:
             start = await db.timestamp
@@ -114,7 +114,7 @@ def test_what_changes(url: str) -> None:
     asyncio.run(program())
 
 
-def test_savepoints(url: str) -> None:
+def test_an_awaited_savepoint_undoes_its_block(url: str) -> None:
     async def program() -> None:
         async with phantomdb.aio.connect(url) as db, db.transaction() as txn:
             with pytest.raises(ZeroDivisionError):

@@ -75,7 +75,7 @@ def test_load_makes_a_table(db: Any, tmp_path: Path) -> None:
         db.load("other", frame)
 
 
-def test_sql(db: Any) -> None:
+def test_sql_gives_back_the_rows_that_it_wrote(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY, price numeric(8, 2), day date, at timestamptz, tags text[], "
            "more jsonb, took interval)")
     moment = datetime.datetime(2024, 1, 2, 3, 4, 5, 6, tzinfo=datetime.UTC)
@@ -159,7 +159,7 @@ def test_errors_are_the_same(db: Any) -> None:
     assert bulk.value.details["nInserted"] == 1
 
 
-def test_documents(db: Any) -> None:
+def test_collections_store_documents_and_indexes(db: Any) -> None:
     people = db.collection("person")
     ada = {"name": "Ada", "born": datetime.datetime(1815, 12, 10), "tags": ["x"]}
     assert people.insert_one(ada).inserted_id == ada["_id"] and isinstance(ada["_id"], ObjectId)
@@ -178,7 +178,7 @@ def test_documents(db: Any) -> None:
     assert "person" in db.list_collection_names()
 
 
-def test_graphql(db: Any) -> None:
+def test_graphql_gives_data_or_errors(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY, name text)")
     db.sql("INSERT INTO item VALUES (1, 'cup')")
     assert db.graphql("query ($id: Int) { item(where: {id: {eq: $id}}) { name } }", {"id": 1}).data == {
@@ -186,7 +186,7 @@ def test_graphql(db: Any) -> None:
     assert db.graphql("{ nothing }").errors
 
 
-def test_keys_and_values(db: Any) -> None:
+def test_keys_are_written_read_and_scanned(db: Any) -> None:
     db.kv.write([(b"%03d" % i, b"x" * i) for i in range(200)])
     db.kv.delete(b"001")
     assert db.kv.get(b"002") == b"xx" and db.kv.get(b"001") is None
@@ -214,7 +214,7 @@ def test_a_transaction_spans_all_languages(db: Any) -> None:
     assert db.kv.get(b"a") == b"1"
 
 
-def test_run_meets_conflicts(db: Any) -> None:
+def test_run_repeats_a_function_after_conflicts(db: Any) -> None:
     def add(txn: Any) -> None:
         txn.kv.put(b"n", str(int(txn.kv.get(b"n") or b"0") + 1).encode())
 
@@ -347,7 +347,7 @@ def test_cursors_that_are_dropped_hold_nothing(db: Any) -> None:
     assert db.stats()["snapshots"] == 0
 
 
-def test_keys_are_locked(db: Any) -> None:
+def test_a_locked_key_makes_others_time_out(db: Any) -> None:
     with db.transaction() as txn:
         assert txn.kv.get_for_update(b"a", timeout_s=1) is None
         with pytest.raises(RetryableConflict), db.transaction() as other:
@@ -372,7 +372,7 @@ def test_who_waits_is_woken_by_close(db: Any) -> None:
     assert seen == [None, None]
 
 
-def test_snapshots_of_keys(db: Any) -> None:
+def test_a_snapshot_reads_the_keys_of_its_moment(db: Any) -> None:
     db.kv.write({b"a": b"1", b"b": b"2"})
     before = db.timestamp
     with db.kv.snapshot() as now:

@@ -277,7 +277,7 @@ def test_a_transaction_ends_with_its_connection(db: RemoteDatabase, monkeypatch:
     assert db.sql("SELECT * FROM item").fetchall() == []
 
 
-def test_run_begins_again(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_run_repeats_its_function_after_a_lost_connection(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
     def work(txn: Any) -> int:
         tries.append(1)
         txn.sql("INSERT INTO item VALUES (?, 1)", [len(tries)])
@@ -336,7 +336,7 @@ def test_what_a_session_had_is_not_missed_in_silence(server: Node, db: RemoteDat
         assert db.sql("SELECT 1").fetchall() == [(1,)]       # in a new one
 
 
-def test_settings_go_along(server: Node, db: RemoteDatabase) -> None:
+def test_settings_survive_a_reconnection(server: Node, db: RemoteDatabase) -> None:
     db.sql("SET timezone TO 'Asia/Tokyo'")
     db.sql("SELECT set_config('search_path', 'other, public', false)")
     db.sql("BEGIN")
@@ -360,7 +360,7 @@ def test_several_transactions_in_one_call(db: RemoteDatabase, monkeypatch: pytes
     assert db.sql("SELECT count(*) FROM one").fetchall() == [(2,)]
 
 
-def test_subscriptions_go_on(server: Node, db: RemoteDatabase) -> None:
+def test_subscriptions_resume_after_a_lost_connection(server: Node, db: RemoteDatabase) -> None:
     def restart(number: int) -> None:
         """And something happens while nobody listens."""
         server.stop()
@@ -380,7 +380,7 @@ def test_subscriptions_go_on(server: Node, db: RemoteDatabase) -> None:
         assert changes.next(0) is None
 
 
-def test_old_receipts_go(server: Node, db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_old_receipts_are_removed(server: Node, db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
     def count() -> int:
         return len(list(receipts.KeySpace(server.database.store.engine, receipts.PREFIX).scan()))
 

@@ -40,7 +40,7 @@ def test_every_field_of_every_error(kind: Any) -> None:
     "DO $$ BEGIN RAISE EXCEPTION 'sold out' USING ERRCODE = 'P0099', DETAIL = 'of cups', HINT = 'take a pot'; END $$",
     "DO $$ BEGIN RAISE unique_violation USING MESSAGE = 'twice', CONSTRAINT = 'k', TABLE = 't', COLUMN = 'c'; END $$",
     "INSERT INTO item VALUES (1, 0), (1, 0)", "SELECT nothing FROM item"])
-def test_as_with_open(served: Served, text: str) -> None:
+def test_connect_raises_the_same_error_as_open(served: Served, text: str) -> None:
     raised = []
     with phantomdb.connect(served.url) as db, closing(dbapi.connect(served.url)) as connection:
         for one in (served.database, db):

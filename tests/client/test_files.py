@@ -54,7 +54,7 @@ def test_a_text_writes_many_files_each_time(db: Any) -> None:
         assert [Path(f"{number}.txt").read_text() for number in (0, 14)] == [f"{count + 1}\n", f"{count + 15}\n"]
 
 
-def test_errors_leave_nothing(served: Served, db: Any) -> None:
+def test_a_failed_script_leaves_no_rows(served: Served, db: Any) -> None:
     for _ in range(12):
         with pytest.raises(FileMissing):
             db.sql("COPY item FROM 'one.csv' CSV; COPY item FROM 'nothing.csv'")
@@ -64,7 +64,7 @@ def test_errors_leave_nothing(served: Served, db: Any) -> None:
     assert raised.value.position == text.index("nothing") + 1 and served.ids() == []
 
 
-def test_other_ways_in(served: Served) -> None:
+def test_aio_and_dbapi_read_the_programs_files_too(served: Served) -> None:
     text = "DELETE FROM item; COPY item FROM 'one.csv' CSV"
 
     async def program() -> None:

@@ -14,7 +14,7 @@ CLIENT = ROOT / "clients" / "javascript"
 
 
 @pytest.mark.skipif(not shutil.which("npm") and not os.environ.get("CI"), reason="needs Node and npm")
-def test_its_own_tests() -> None:
+def test_the_javascript_client_passes_its_test_suite() -> None:
     installed, wanted = CLIENT / "node_modules" / ".package-lock.json", CLIENT / "package-lock.json"
     if not installed.exists() or installed.stat().st_mtime < wanted.stat().st_mtime:
         # zeromq's package has its binary; its install script would only look for it

@@ -106,7 +106,7 @@ def test_a_transaction_that_sqlalchemy_cannot_replay(served: Served, relay: Rela
     assert served.ids() == []
 
 
-def test_an_awaited_transaction(served: Served, relay: Relay) -> None:
+def test_a_lost_awaited_transaction_refuses_further_calls(served: Served, relay: Relay) -> None:
     async def program() -> None:
         async with phantomdb.aio.connect(relay.url) as db:
             with pytest.raises(TransactionLost):

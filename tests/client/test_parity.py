@@ -51,7 +51,7 @@ def taken(call: Any) -> list[str] | None:
     (DocumentDatabase, RemoteDocuments), (Cursor, RemoteCursor), (ChangeStream, RemoteChangeStream),
     (LiveQuery, RemoteSubscription), (RowStream, RemoteSubscription), (RemoteDatabase, AsyncDatabase),
     (RemoteTransaction, AsyncTransaction)], ids=lambda kind: kind.__name__)
-def test_methods_and_arguments(here: type, there: type) -> None:
+def test_remote_classes_have_the_methods_and_arguments_of_local_ones(here: type, there: type) -> None:
     missing = public(here) - public(there) - set(OF_THE_ENGINE.get(here, "").split()) - INSTEAD.keys()
     assert not missing, f"{there.__name__} has them not: add them, or name them above if no program calls them"
     for name in public(here) & public(there):

@@ -148,7 +148,7 @@ def test_a_cursor_of_dbapi(relay: Relay) -> None:
 
 
 @pytest.mark.parametrize("query", QUERIES)
-def test_awaited_results(relay: Relay, query: str) -> None:
+def test_awaited_results_are_fetched_in_pages(relay: Relay, query: str) -> None:
     async def program() -> None:
         async with phantomdb.aio.connect(relay.url) as db:
             stream = db.stream(query)

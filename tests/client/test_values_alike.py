@@ -154,7 +154,7 @@ def agree(value: Any, own: str, shared: str) -> bool:
 
 
 @pytest.mark.parametrize("way", WAYS)
-def test_each_value(both: tuple[Any, Any], way: str) -> None:
+def test_open_and_connect_treat_each_value_alike(both: tuple[Any, Any], way: str) -> None:
     outcomes = [(value, *(outcome(way, db, value) for db in both)) for value in (*SCALARS, *CONTAINERS)]
     assert any(own != "refused" for _, own, _ in outcomes)
     assert not [f"{value!r}: {own} and {shared}" for value, own, shared in outcomes if not agree(value, own, shared)]
@@ -165,7 +165,7 @@ def test_each_value(both: tuple[Any, Any], way: str) -> None:
     st.sampled_from(SCALARS) | st.sampled_from(CONTAINERS) | st.integers() | st.text() | st.datetimes(),
     lambda inner: st.lists(inner, max_size=3) | st.tuples(inner) | st.dictionaries(st.sampled_from("ab"), inner),
     max_leaves=4))
-def test_nested_values(both: tuple[Any, Any], way: str, value: Any) -> None:
+def test_open_and_connect_treat_nested_values_alike(both: tuple[Any, Any], way: str, value: Any) -> None:
     assert agree(value, outcome(way, both[0], value), outcome(way, both[1], value))
 
 

@@ -349,7 +349,7 @@ def db() -> Iterator[phantomdb.Database]:
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("name", SCHEDULES)
-def test_anomalies(db: phantomdb.Database, name: str, way: str, level: Isolation) -> None:
+def test_each_level_allows_exactly_its_anomalies(db: phantomdb.Database, name: str, way: str, level: Isolation) -> None:
     schedule, levels = SCHEDULES[name]
     stage = Stage(db, level, way)
     try:

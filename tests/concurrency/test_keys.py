@@ -140,7 +140,7 @@ def test_no_child_without_its_parent(crowd: Crowd, action: str, level: Isolation
 
 
 @LEVELS
-def test_deferred_foreign_keys(crowd: Crowd, level: Isolation) -> None:
+def test_deferred_foreign_keys_hold_under_concurrent_writers(crowd: Crowd, level: Isolation) -> None:
     """Children come before their parents, and parents go and come back, in one transaction."""
     crowd.sql.execute("CREATE TABLE parent (id integer PRIMARY KEY);"
                       "CREATE TABLE child (id serial PRIMARY KEY, parent integer REFERENCES parent "
@@ -169,7 +169,7 @@ def test_deferred_foreign_keys(crowd: Crowd, level: Isolation) -> None:
 
 
 @LEVELS
-def test_deferred_unique_keys(crowd: Crowd, level: Isolation) -> None:
+def test_deferred_unique_keys_hold_under_concurrent_swaps(crowd: Crowd, level: Isolation) -> None:
     """Places are exchanged, in two steps or in one; they stay a permutation."""
     count = 6
     crowd.sql.execute("CREATE TABLE place (id integer PRIMARY KEY, at integer NOT NULL UNIQUE DEFERRABLE INITIALLY "

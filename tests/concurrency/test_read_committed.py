@@ -165,7 +165,7 @@ def test_parents_stay_and_may_be_changed(db: phantomdb.Database, one: SqlSession
     assert isinstance(later.end(), e.ForeignKeyViolation)
 
 
-def test_others_give_way(db: phantomdb.Database, one: SqlSession) -> None:
+def test_other_levels_are_refused_a_row_that_read_committed_holds(db: phantomdb.Database, one: SqlSession) -> None:
     """A statement alone waits; a transaction at another level is refused at its commit, never the one that waits."""
     with db.transaction() as other:
         other.sql("UPDATE item SET n = 100 WHERE id = 1")
@@ -191,7 +191,7 @@ def test_for_update_locks_for_all(db: phantomdb.Database, one: SqlSession, two: 
         one.execute("SELECT * FROM item WHERE id = 1 FOR UPDATE NOWAIT")
 
 
-def test_a_queue(db: phantomdb.Database) -> None:
+def test_workers_do_each_queued_job_once(db: phantomdb.Database) -> None:
     """Each job is done once, whatever the workers do beside it."""
     done: list[int] = []
 
@@ -229,7 +229,7 @@ def test_deadlocks_and_long_waits_end(one: SqlSession, two: SqlSession) -> None:
     assert sqlstate_of(caught.value) == "55P03"
 
 
-def test_whole_tables(db: phantomdb.Database, one: SqlSession, two: SqlSession) -> None:
+def test_writers_wait_for_lock_table_and_truncate(db: phantomdb.Database, one: SqlSession, two: SqlSession) -> None:
     for text in ("LOCK TABLE item IN EXCLUSIVE MODE", "DELETE FROM part; TRUNCATE part"):
         one.execute(text)
         later = Later(two, "INSERT INTO part (item) VALUES (1)" if "part" in text else "UPDATE item SET n = 3")
@@ -318,7 +318,7 @@ def test_a_savepoint_keeps_the_lock_of_an_earlier_key(db: phantomdb.Database) ->
             other.kv.put(b"key", b"second")
 
 
-def test_deferred_constraints(db: phantomdb.Database, one: SqlSession) -> None:
+def test_deferred_constraints_are_checked_at_commit(db: phantomdb.Database, one: SqlSession) -> None:
     db.sql("CREATE TABLE late (a int REFERENCES item DEFERRABLE INITIALLY DEFERRED)")
     one.execute("INSERT INTO late VALUES (70)")
     db.sql("INSERT INTO item VALUES (70, 0)")

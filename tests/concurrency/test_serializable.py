@@ -195,7 +195,7 @@ def settle(request: pytest.FixtureRequest, db: phantomdb.Database) -> Callable[[
     return move
 
 
-def test_write_skew(db: phantomdb.Database, settle: Callable[[], None]) -> None:
+def test_write_skew_is_refused_only_at_serializable(db: phantomdb.Database, settle: Callable[[], None]) -> None:
     """Two doctors on call; each may leave when the other stays."""
     for isolation, both in (("serializable", False), ("snapshot", True)):
         db.kv.write([(b"alice", b"on"), (b"bob", b"on")])
@@ -239,7 +239,8 @@ def test_validation_of_blocks_that_nothing_keeps(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("reverse", [False, True])
-def test_phantom(db: phantomdb.Database, settle: Callable[[], None], reverse: bool) -> None:
+def test_a_phantom_is_refused_only_at_serializable(db: phantomdb.Database, settle: Callable[[], None],
+                                                   reverse: bool) -> None:
     for isolation, allowed in (("serializable", False), ("snapshot", True)):
         db.kv.delete_range()
         db.kv.write([(b"task1", b"3"), (b"task2", b"4")])

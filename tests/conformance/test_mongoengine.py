@@ -55,7 +55,7 @@ def titles(found: object) -> list[str]:
     return [post.title for post in found]
 
 
-def test_queries() -> None:
+def test_queries_find_the_right_documents() -> None:
     ada = Author.objects.get(tags="y")
     assert titles(Post.objects(Q(views__gt=7) | Q(title="t1"))) == ["t9", "t8", "t1"]
     assert titles(Post.objects(author=ada).order_by("views")[1:3]) == ["t3", "t5"]
@@ -65,7 +65,7 @@ def test_queries() -> None:
     assert str(Post.objects.first().price) == "2.50"
 
 
-def test_references() -> None:
+def test_references_are_followed_and_joined() -> None:
     post = Post.objects(title="t1").first()
     assert post.author.name == post.about.name == "Ada"
     assert Post.objects(about=post.about).count() == 10
@@ -77,7 +77,7 @@ def test_references() -> None:
     assert Post.objects.count() == 5
 
 
-def test_updates() -> None:
+def test_updates_change_the_stored_documents() -> None:
     assert Post.objects(title="t1").update(inc__views=100, push__comments=Comment(text="z")) == 1
     assert Post.objects(comments__text="z").update_one(set__comments__S__votes=9) == 1
     post = Post.objects.first()
@@ -89,7 +89,7 @@ def test_updates() -> None:
     assert post.save().reload().comments[0].text == "changed"
 
 
-def test_indexes() -> None:
+def test_declared_indexes_are_made_and_enforced() -> None:
     with pytest.raises(me.NotUniqueError):
         Author(name="Ada").save()
     assert Post.compare_indexes() == {"missing": [], "extra": []}
@@ -103,7 +103,7 @@ def test_queries_are_counted() -> None:
         assert count == 2
 
 
-def test_files() -> None:
+def test_a_file_field_gives_back_its_bytes() -> None:
     post = Post.objects.first()
     post.file.put(b"abc" * 200_000, filename="x")
     post.save()

@@ -263,7 +263,7 @@ def cases() -> Iterator[Any]:
 
 
 @pytest.mark.parametrize(("class_", "name"), list(cases()))
-def test_mongomock(class_: type[TestCase], name: str) -> None:
+def test_a_case_of_mongomock_passes_or_is_listed_as_failing(class_: type[TestCase], name: str) -> None:
     short = name.removeprefix("test").lstrip("_") + ("" if class_.__name__ == "CollectionAPITest" else "*")
     reason = next((reason for reason, names in OTHERWISE.items() if short in names), None)
     case = class_(name)

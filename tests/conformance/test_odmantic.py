@@ -26,7 +26,7 @@ class Book(Model):
     size: Size
 
 
-def test_odmantic(tmp_path: Path) -> None:
+def test_odmantic_saves_finds_and_removes_models(tmp_path: Path) -> None:
     with phantomdb.MongoClient(tmp_path / "shop") as client:
         engine = SyncEngine(client, database="library")
         engine.configure_database([Publisher, Book])

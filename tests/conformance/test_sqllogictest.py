@@ -118,11 +118,11 @@ def run(path: Path, sample: float) -> None:
 
 @pytest.mark.parametrize("path", [path for path in SCRIPTS if not path.name.startswith(LONG_SCRIPTS)],
                          ids=lambda path: path.name.split(".")[0])
-def test_sampled_records(path: Path) -> None:
+def test_sampled_records_give_the_expected_results(path: Path) -> None:
     run(path, SAMPLE)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.name.split(".")[0])
-def test_long_all_records(path: Path) -> None:
+def test_all_records_give_the_expected_results(path: Path) -> None:
     run(path, 1.0)

@@ -12,7 +12,7 @@ from umongo.frameworks import PyMongoInstance
 import phantomdb
 
 
-def test_umongo(tmp_path: Path) -> None:
+def test_umongo_saves_and_finds_documents(tmp_path: Path) -> None:
     with phantomdb.MongoClient(tmp_path / "shop") as client:
         instance = PyMongoInstance(client.shop)
 

@@ -71,7 +71,7 @@ def test_what_is_not_bytes_is_a_type_error(db: phantomdb.Database, wrong: Any) -
 
 
 @pytest.mark.parametrize("wrong", [5, [1], [(b"a",)], [(b"a", b"b", b"c")], ["ab"], [b"ab"], None])
-def test_write_wants_pairs(db: phantomdb.Database, wrong: Any) -> None:
+def test_write_refuses_what_is_no_pair(db: phantomdb.Database, wrong: Any) -> None:
     with db.transaction() as txn:
         for kv in (db.kv, txn.kv):
             with pytest.raises((TypeError, ValueError)):
@@ -207,7 +207,7 @@ def test_a_transaction_larger_than_a_memtable(opened: Any, partitions: int) -> N
 # ---------------------------------------------------------------- scans
 
 
-def test_scan_bounds(db: phantomdb.Database) -> None:
+def test_a_scan_keeps_to_its_bounds(db: phantomdb.Database) -> None:
     keys = [b"", b"\0", b"a", b"a\0", b"b", b"\xff", b"\xff\xff"]
     db.kv.write([(key, b"v" + key) for key in keys])
     bounds = [None, b"", b"\0", b"a", b"aa", b"b\0", b"\xff", b"\xff\xff\xff"]
@@ -222,7 +222,7 @@ def test_scan_bounds(db: phantomdb.Database) -> None:
     assert list(db.kv) == list(db.kv.scan())
 
 
-def test_scan_limits(db: phantomdb.Database) -> None:
+def test_a_scan_keeps_to_its_limit(db: phantomdb.Database) -> None:
     rows = [(b"%04d" % number, b"x") for number in range(2000)]
     db.kv.write(rows)
     for limit in (0, 1, 23, 24, 25, 511, 512, 513, 1999, 2000, 2001, 10**12):
@@ -271,7 +271,7 @@ def all_calls(db: phantomdb.Database) -> list[Callable[[], Any]]:
         lambda: next(db.watch(timeout_s=0.01)), lambda: db.__enter__()]
 
 
-def test_use_after_close(opened: Opener) -> None:
+def test_a_closed_database_refuses_each_call(opened: Opener) -> None:
     db = opened()
     db.kv.write([(b"%04d" % number, b"x") for number in range(1000)])
     snapshot, txn, scan = db.kv.snapshot(), db.transaction(), db.kv.scan()
@@ -293,7 +293,7 @@ def test_use_after_close(opened: Opener) -> None:
     assert b"a" not in opened().kv
 
 
-def test_a_closed_snapshot(db: phantomdb.Database) -> None:
+def test_a_closed_snapshot_refuses_each_call(db: phantomdb.Database) -> None:
     db.kv.put(b"a", b"1")
     with db.kv.snapshot() as snapshot:
         db.kv.put(b"a", b"2")
@@ -310,7 +310,7 @@ def test_a_closed_snapshot(db: phantomdb.Database) -> None:
 
 
 @pytest.mark.parametrize("end", ["commit", "rollback"])
-def test_an_ended_transaction(db: phantomdb.Database, end: str) -> None:
+def test_an_ended_transaction_refuses_each_call(db: phantomdb.Database, end: str) -> None:
     txn = db.transaction()
     txn.kv.put(b"a", b"1")
     getattr(txn, end)()
@@ -326,7 +326,7 @@ def test_an_ended_transaction(db: phantomdb.Database, end: str) -> None:
     assert db.kv.get(b"a") == (b"1" if end == "commit" else None)
 
 
-def test_context_managers(opened: Opener) -> None:
+def test_with_blocks_commit_roll_back_and_close(opened: Opener) -> None:
     with opened() as db:
         with db.transaction() as txn:
             txn.kv.put(b"a", b"1")

@@ -112,7 +112,7 @@ def test_torn_keeps_a_prefix_of_the_names() -> None:
     assert seen == {tuple(prefix) for prefix in prefixes}
 
 
-def test_torn_mixes_sectors() -> None:
+def test_a_torn_image_mixes_old_and_new_sectors() -> None:
     disk = MemoryFileSystem()
     durable(disk, "/a", b"o" * SECTOR_BYTES * 8)
     file = disk.open("/a", WRITE)
@@ -152,7 +152,7 @@ def test_truncated_bytes_do_not_come_back_after_a_sync() -> None:
     assert read(disk.crash_image("lost"), "/a") == b"x" * 10 + bytes(1990)
 
 
-def test_torn_is_reproducible() -> None:
+def test_a_seed_gives_the_same_torn_image() -> None:
     disk = MemoryFileSystem()
     disk.make_dir("/folder")
     for name in "abc":
@@ -211,7 +211,7 @@ def test_locks_do_not_survive() -> None:
     disk.crash_image("kept").lock("/LOCK")
 
 
-def test_unknown_mode() -> None:
+def test_an_unknown_crash_mode_is_refused() -> None:
     with pytest.raises(ValueError, match="torn"):
         MemoryFileSystem().crash_image("half")       # type: ignore[arg-type]
 
@@ -337,7 +337,7 @@ def test_hook_sees_every_changing_operation_and_may_take_images() -> None:
 
 # ---- a full disk
 
-def test_full_disk() -> None:
+def test_a_full_disk_refuses_to_grow() -> None:
     disk = MemoryFileSystem(capacity_bytes=1000)
     file = disk.open("/a", CREATE)
     file.allocate(600)
@@ -432,7 +432,7 @@ def test_unknown_operation_is_refused() -> None:
         FaultyFileSystem(MemoryFileSystem()).fail("write")
 
 
-def test_short_write() -> None:
+def test_a_short_write_stores_a_part_and_fails() -> None:
     faulty = FaultyFileSystem(MemoryFileSystem())
     faulty.fail("pwrite", short_write=True, errno=errno.ENOSPC)
     file = faulty.open("/a", CREATE)
@@ -455,7 +455,7 @@ def test_data_of_a_failed_sync_never_reaches_the_disk() -> None:
     assert read(disk.crash_image("lost"), "/a") == b"old"
 
 
-def test_flip_bit() -> None:
+def test_flip_bit_changes_one_durable_bit() -> None:
     disk = MemoryFileSystem()
     durable(disk, "/a", b"abc")
     disk.flip_bit("/a", 1, 3)
@@ -464,7 +464,7 @@ def test_flip_bit() -> None:
         disk.flip_bit("/a", 3)
 
 
-def test_threads() -> None:
+def test_threads_share_the_disk_safely() -> None:
     disk = MemoryFileSystem()
 
     def work(number: int) -> None:

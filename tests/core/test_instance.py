@@ -30,7 +30,7 @@ def is_free(folder: Path) -> bool:
     return done.returncode == 0
 
 
-def test_opening_again_shares(tmp_path: Path) -> None:
+def test_opening_again_shares_the_database(tmp_path: Path) -> None:
     first = phantomdb.open(tmp_path / "db")
     second = phantomdb.open(str(tmp_path) + "/./db")
     first.sql("CREATE TABLE item (id integer)")
@@ -73,7 +73,7 @@ def test_it_is_closed_when_nothing_refers_to_it(tmp_path: Path) -> None:
     assert phantomdb.open(tmp_path).collection("thing").find_one({}, {"_id": 0}) == {"a": 1}
 
 
-def test_databases_without_files() -> None:
+def test_databases_in_memory_are_shared_only_when_meant() -> None:
     with phantomdb.open(":memory:") as one, phantomdb.open(":memory:") as other:
         one.kv.put(b"a", b"1")
         assert other.kv.get(b"a") is None

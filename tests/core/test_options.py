@@ -33,7 +33,7 @@ def test_defaults_are_the_promised_ones() -> None:
 
 @pytest.mark.parametrize(("kind", "item"), BOUNDED, ids=lambda value: getattr(value, "name", ""))
 @pytest.mark.parametrize("side", ["low", "high"])
-def test_each_bound(kind: type[Any], item: dataclasses.Field[Any], side: str) -> None:
+def test_a_value_beyond_a_bound_is_refused_by_name(kind: type[Any], item: dataclasses.Field[Any], side: str) -> None:
     bound = item.metadata[side]
     kind(**{item.name: bound, **COMPANIONS.get((item.name, side), {})})
     beyond = bound - 1 if side == "low" else bound + max(1, bound * 1e-9 if isinstance(bound, float) else 1)

@@ -125,7 +125,7 @@ def check_flips(durability: str, closed: bool, kind: str, count: int | None) -> 
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("closed", [True, False], ids=["closed", "killed"])
-def test_flipped_bits(kind: str, closed: bool) -> None:
+def test_a_flipped_bit_gives_the_right_answer_or_a_named_error(kind: str, closed: bool) -> None:
     outcomes = check_flips("commit", closed, kind, SAMPLE)
     if not (kind == "log" and closed):
         assert outcomes["refused"], "no flip was noticed"
@@ -139,7 +139,7 @@ def test_long_every_byte_flipped(kind: str, closed: bool) -> None:
 
 
 @pytest.mark.parametrize("kind", ["log", "values"])
-def test_flipped_bits_unsynced(kind: str) -> None:
+def test_a_flipped_unsynced_bit_leaves_a_whole_earlier_state(kind: str) -> None:
     """Where nothing was synced, what is read is the database as it was after some commit, all of it."""
     check_flips("none", False, kind, SAMPLE)
 

@@ -44,7 +44,7 @@ def recovery_scenarios() -> list[Scenario]:
 
 
 @pytest.mark.parametrize("scenario", recovery_scenarios(), ids=lambda scenario: scenario.name)
-def test_crashes_during_recovery(scenario: Scenario) -> None:
+def test_a_crash_during_recovery_loses_nothing(scenario: Scenario) -> None:
     stride = count_operations(scenario) // 2
     sweep(scenario, stride=stride, first=stride - 7, torn_seeds=1, check=check_recovery)
 

@@ -217,7 +217,7 @@ def _small_batches(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_sampled_crashes(name: str) -> None:
+def test_sampled_crashes_leave_whole_definitions(name: str) -> None:
     sweep = Sweep(name, SAMPLE)
     sweep.run()
     assert sweep.checked >= SAMPLE
@@ -225,7 +225,7 @@ def test_sampled_crashes(name: str) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_long_every_crash(name: str) -> None:
+def test_every_crash_leaves_whole_definitions(name: str) -> None:
     sweep = Sweep(name, torn_seeds=3)
     sweep.run()
     assert sweep.checked == 5 * sweep.operations > 5 * SAMPLE

@@ -145,7 +145,7 @@ def nth_sync_fails(name: str, n: int, path: str, *, count: int | None, seed: int
 
 @pytest.mark.parametrize("number", [errno.EIO, errno.ENOSPC], ids=["EIO", "ENOSPC"])
 @pytest.mark.parametrize("name", NAMES)
-def test_failing_operations(name: str, number: int) -> None:
+def test_a_failing_operation_loses_nothing_acknowledged(name: str, number: int) -> None:
     total = count_operations(scenario(name))
     hits = [nth_operation_fails(name, n, number, once=once)
             for once in (True, False) for n in range(total // 8, total, max(1, total // 4))]
@@ -153,7 +153,7 @@ def test_failing_operations(name: str, number: int) -> None:
 
 
 @pytest.mark.parametrize("name", [name for name in NAMES if name != "commit-none"])
-def test_failing_syncs(name: str) -> None:
+def test_a_failing_sync_loses_nothing_acknowledged(name: str) -> None:
     hits = [nth_sync_fails(name, n, path, count=count)
             for path, n, count in ((".log", 1, 1), (".log", 4, None), (".table", 0, 1), ("MANIFEST", 2, 1),
                                    (".values", 1, 1), ("", 9, 1))]
@@ -191,7 +191,8 @@ def fill(run: Run, value_bytes: int) -> None:
 @pytest.mark.parametrize(("durability", "value_bytes", "options"), [
     ("commit", 100, {}), ("none", 1000, {}), ("interval", 1000, {"partitions": 3}), ("commit", 3000, {}),
     ("none", 5000, {"value_threshold_bytes": 64}), ("commit", 300, {"value_threshold_bytes": 64})])
-def test_a_full_disk(durability: str, value_bytes: int, options: dict[str, Any]) -> None:
+def test_a_full_disk_refuses_writes_until_there_is_space(durability: str, value_bytes: int,
+                                                         options: dict[str, Any]) -> None:
     run = new_run(Scenario("full", lambda run: None, options, durability))
     disk: MemoryFileSystem = run.disk
     run.open()
@@ -351,7 +352,7 @@ def test_a_failed_sync_without_waiting(durability: str) -> None:
         assert dict(db.kv.scan()) == {b"a": b"1"}
 
 
-def test_closing_during_faults() -> None:
+def test_closing_during_faults_keeps_the_data() -> None:
     for n in range(0, 40, 3):
         disk = FaultyFileSystem(MemoryFileSystem())
         db = phantomdb.open(ROOT, file_system=disk, **SMALL)

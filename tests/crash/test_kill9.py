@@ -140,13 +140,13 @@ CASES = [
 
 
 @pytest.mark.parametrize("how, threads, options", CASES)
-def test_kill_9(tmp_path: Path, how: str, threads: int, options: dict[str, Any]) -> None:
+def test_kill_9_loses_nothing_acknowledged(tmp_path: Path, how: str, threads: int, options: dict[str, Any]) -> None:
     rounds(tmp_path / "db", how, threads, 3, **options)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("how, threads, options", CASES)
-def test_long_kill_9(tmp_path: Path, how: str, threads: int, options: dict[str, Any]) -> None:
+def test_many_kills_lose_nothing_acknowledged(tmp_path: Path, how: str, threads: int, options: dict[str, Any]) -> None:
     rounds(tmp_path / "db", how, threads, 60, **options)
 
 

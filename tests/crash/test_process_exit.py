@@ -113,7 +113,7 @@ def run(directory: Path, *, left_open: str = "", ending: str = "",
 
 
 @pytest.mark.parametrize("left_open", LEFT_OPEN)
-def test_ending_without_closing(tmp_path: Path, left_open: str) -> None:
+def test_exit_without_closing_is_silent_and_keeps_the_data(tmp_path: Path, left_open: str) -> None:
     done = run(tmp_path / "db", left_open=LEFT_OPEN[left_open])
     assert (done.stderr, done.stdout, done.returncode) == ("", "", 0)
     with phantomdb.open(tmp_path / "db", **SMALL) as db:
@@ -124,7 +124,7 @@ def test_ending_without_closing(tmp_path: Path, left_open: str) -> None:
 
 @pytest.mark.parametrize("ending", ENDINGS)
 @pytest.mark.parametrize("durability", ["none", "interval", "commit"])
-def test_ways_to_end(tmp_path: Path, ending: str, durability: str) -> None:
+def test_each_way_to_exit_keeps_the_data(tmp_path: Path, ending: str, durability: str) -> None:
     code, status = ENDINGS[ending]
     done = run(tmp_path / "db", ending=code, durability=durability)
     assert (done.stderr, done.returncode) == ("", status)
@@ -142,7 +142,7 @@ def test_an_error_ends_it(tmp_path: Path) -> None:
         assert db.kv.get(b"key") == b"value"
 
 
-def test_forked_children(tmp_path: Path) -> None:
+def test_a_forked_child_is_refused_and_exits_silently(tmp_path: Path) -> None:
     """A child gets ForkedProcess for everything, ends without a word, and disturbs nobody."""
     done = run(tmp_path / "db", left_open="""
         from phantomdb.core.errors import ForkedProcess

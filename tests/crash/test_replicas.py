@@ -172,7 +172,7 @@ def test_a_power_cut_leaves_one_history(seed: int) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("first", range(100, 1100, 100))
-def test_long_power_cuts(first: int) -> None:
+def test_many_power_cuts_leave_one_history(first: int) -> None:
     for seed in range(first, first + 100):
         test_a_power_cut_leaves_one_history(seed)
 

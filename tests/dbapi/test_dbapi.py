@@ -35,7 +35,7 @@ def count(connection: dbapi.Connection) -> int:
 
 # -------------------------------------------------------------------- the module
 
-def test_globals() -> None:
+def test_the_module_declares_its_level_and_style() -> None:
     assert (dbapi.apilevel, dbapi.threadsafety, dbapi.paramstyle) == ("2.0", 1, "qmark")
 
 
@@ -48,7 +48,7 @@ def test_exceptions_form_the_tree_of_pep_249() -> None:
         assert getattr(dbapi.Connection, kind.__name__) is kind
 
 
-def test_constructors() -> None:
+def test_constructors_give_pythons_types() -> None:
     assert dbapi.Date(2024, 2, 29) == datetime.date(2024, 2, 29)
     assert dbapi.Time(1, 2, 3) == datetime.time(1, 2, 3)
     assert dbapi.Timestamp(2024, 2, 29, 1, 2, 3) == datetime.datetime(2024, 2, 29, 1, 2, 3)
@@ -113,7 +113,7 @@ def test_connect_refuses_what_is_not_there(tmp_path: Path) -> None:
 
 # -------------------------------------------------------------------- connections
 
-def test_commit_and_rollback(connection: dbapi.Connection) -> None:
+def test_commit_and_rollback_end_the_transaction(connection: dbapi.Connection) -> None:
     assert not connection.in_transaction
     connection.execute("INSERT INTO item VALUES (1, 'a', 1)")
     assert connection.in_transaction
@@ -159,7 +159,7 @@ def test_context_manager_commits_or_rolls_back(connection: dbapi.Connection) -> 
     assert count(connection) == 1
 
 
-def test_autocommit(connection: dbapi.Connection) -> None:
+def test_autocommit_opens_no_transaction(connection: dbapi.Connection) -> None:
     connection.execute("INSERT INTO item VALUES (1, 'a', 1)")
     connection.autocommit = True                             # commits
     assert not connection.in_transaction
@@ -171,7 +171,7 @@ def test_autocommit(connection: dbapi.Connection) -> None:
     assert count(connection) == 2 and connection.in_transaction
 
 
-def test_transactions_as_text(connection: dbapi.Connection) -> None:
+def test_begin_and_commit_work_as_statements(connection: dbapi.Connection) -> None:
     connection.autocommit = True
     connection.execute("BEGIN")
     connection.execute("INSERT INTO item VALUES (1, 'a', 1)")
@@ -235,7 +235,7 @@ def test_what_is_collected_together_cleans_up_in_any_order(tmp_path: Path) -> No
 
 # -------------------------------------------------------------------- cursors
 
-def test_description(connection: dbapi.Connection) -> None:
+def test_description_names_columns_and_types(connection: dbapi.Connection) -> None:
     cursor = connection.cursor()
     assert cursor.description is None
     cursor.execute("SELECT id, name AS label, price, current_date, ''::bytea FROM item")
@@ -249,7 +249,7 @@ def test_description(connection: dbapi.Connection) -> None:
     assert cursor.description is None
 
 
-def test_rowcount(connection: dbapi.Connection) -> None:
+def test_rowcount_counts_changed_rows(connection: dbapi.Connection) -> None:
     cursor = connection.cursor()
     assert cursor.rowcount == -1
     assert cursor.execute("INSERT INTO item VALUES (1, 'a', 1), (2, 'b', 2)").rowcount == 2
@@ -259,7 +259,7 @@ def test_rowcount(connection: dbapi.Connection) -> None:
     assert cursor.execute("BEGIN").rowcount == -1
 
 
-def test_fetching(connection: dbapi.Connection) -> None:
+def test_fetch_methods_share_one_position(connection: dbapi.Connection) -> None:
     cursor = connection.execute("SELECT * FROM generate_series(1, 7) AS t(n) ORDER BY n")
     assert cursor.arraysize == 1
     assert cursor.fetchone() == (1,)
@@ -302,7 +302,7 @@ def test_a_closed_cursor_refuses(connection: dbapi.Connection) -> None:
     ("a", 1)),
     ("SELECT :n, :t", {"n": 1, "t": "a"}),
 ])
-def test_parameters(connection: dbapi.Connection, text: str, parameters: Any) -> None:
+def test_each_style_of_parameters_is_taken(connection: dbapi.Connection, text: str, parameters: Any) -> None:
     assert connection.execute(text, parameters).fetchall() == [(1, "a")]
 
 
@@ -320,7 +320,7 @@ def test_values_go_in_and_come_out(connection: dbapi.Connection) -> None:
         assert connection.execute("SELECT ?", (value,)).fetchall() == [(value,)]
 
 
-def test_executemany(connection: dbapi.Connection) -> None:
+def test_executemany_counts_all_its_rows(connection: dbapi.Connection) -> None:
     cursor = connection.cursor()
     rows = [(number, f"n{number}", Decimal(number)) for number in range(100)]
     assert cursor.executemany("INSERT INTO item VALUES (?, ?, ?)", iter(rows)).rowcount == 100
@@ -365,7 +365,7 @@ def test_executemany_converts_each_value(connection: dbapi.Connection, type_: st
         connection.execute("DELETE FROM many")
 
 
-def test_executemany_with_moments(connection: dbapi.Connection) -> None:
+def test_executemany_takes_moments_with_and_without_zones(connection: dbapi.Connection) -> None:
     """With and without a zone, in one list and in several."""
     plain = datetime.datetime(2024, 5, 6, 7, 8, 9, 123456)
     aware = plain.replace(tzinfo=datetime.timezone(datetime.timedelta(hours=2)))
@@ -410,7 +410,7 @@ def test_executemany_is_for_changes(connection: dbapi.Connection) -> None:
         connection.executemany("SELECT ?", [(1,)])
 
 
-def test_copy_expert(connection: dbapi.Connection) -> None:
+def test_copy_expert_works_as_in_psycopg2(connection: dbapi.Connection) -> None:
     """As with psycopg2."""
     cursor, output, data = connection.cursor(), io.StringIO(), io.BytesIO()
     cursor.copy_expert("COPY item (id, name) FROM STDIN WITH CSV", io.StringIO("1,ä\n2,b\n"))
@@ -421,7 +421,7 @@ def test_copy_expert(connection: dbapi.Connection) -> None:
     assert output.getvalue().split() == data.getvalue().decode().split() == ["1,ä", "2,b", "3,c"]
 
 
-def test_the_optional_rest(connection: dbapi.Connection) -> None:
+def test_optional_methods_answer_or_refuse(connection: dbapi.Connection) -> None:
     cursor = connection.execute("SELECT 1 AS a")
     cursor.setinputsizes([1])
     cursor.setoutputsize(1)
@@ -459,13 +459,13 @@ def test_after_an_error_the_transaction_must_be_rolled_back(connection: dbapi.Co
     assert count(connection) == 0
 
 
-def test_notices(connection: dbapi.Connection) -> None:
+def test_notices_are_collected_on_the_connection(connection: dbapi.Connection) -> None:
     connection.execute("BEGIN")
     connection.execute("BEGIN")
     assert connection.notices == ["there is already a transaction in progress"]
 
 
-def test_databases_in_memory() -> None:
+def test_a_database_in_memory_closes_with_its_last_connection() -> None:
     one, two = dbapi.connect(":memory:"), dbapi.connect(":memory:")
     named, same = dbapi.connect(":memory:tests"), dbapi.connect(":memory:tests")
     for made in (one, named):

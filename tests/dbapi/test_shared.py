@@ -22,7 +22,7 @@ def url() -> Iterator[str]:
         yield url
 
 
-def test_transactions(url: str) -> None:
+def test_transactions_work_over_a_connection(url: str) -> None:
     one, two = dbapi.connect(url), dbapi.connect(url, autocommit=True)
     assert one.execute("INSERT INTO item VALUES (?, ?)", (1, "cup")).rowcount == 1
     assert one.in_transaction and two.execute("SELECT * FROM item").fetchall() == []
@@ -73,7 +73,7 @@ class Book(Base):
     author: Mapped[Author] = relationship(back_populates="books")
 
 
-def test_sqlalchemy(url: str) -> None:
+def test_sqlalchemy_queries_and_reflects_over_a_connection(url: str) -> None:
     engine = sa.create_engine(url)
     Base.metadata.create_all(engine)
     Base.metadata.create_all(engine)                         # finds that they are there
@@ -88,7 +88,7 @@ def test_sqlalchemy(url: str) -> None:
     engine.dispose()
 
 
-def test_sqlalchemy_in_asyncio(url: str) -> None:
+def test_sqlalchemy_works_in_asyncio_over_a_connection(url: str) -> None:
     async def program() -> Any:
         engine = create_async_engine(url)
         async with engine.begin() as connection:
@@ -101,7 +101,7 @@ def test_sqlalchemy_in_asyncio(url: str) -> None:
     assert asyncio.run(program()) == ["cup"]
 
 
-def test_the_shell(url: str) -> None:
+def test_the_shell_works_over_a_connection(url: str) -> None:
     done = subprocess.run(
         [sys.executable, "-m", "phantomdb.cli", "shell", url, "--format", "csv"], capture_output=True, text=True,
         timeout=100, check=False,
@@ -110,7 +110,7 @@ def test_the_shell(url: str) -> None:
     assert done.returncode == 1 and "undefined_column" in done.stderr and "^" in done.stderr
 
 
-def test_several_servers(url: str) -> None:
+def test_a_url_falls_back_to_its_second_server(url: str) -> None:
     """The first one is not there."""
     host = url.partition("//")[2].partition("/")[0]
     for given in (f"phantomdb:///main?host=127.0.0.1:1&host={host}&read=nearest",

@@ -38,7 +38,7 @@ def named_tests(page: Path) -> list[tuple[str, str]]:
 
 
 @pytest.mark.parametrize("page", [page for page in PAGES if python_of(page).strip()], ids=lambda page: page.stem)
-def test_python_runs(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_python_of_each_page_runs(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     program = tmp_path / f"{page.stem}.py"
     program.write_text(python_of(page), "utf-8")
@@ -142,7 +142,7 @@ def test_types_are_read_as_their_page_says() -> None:
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_the_demo_holds(tmp_path: Path) -> None:
+def test_the_demo_passes_its_own_checks(tmp_path: Path) -> None:
     """Without a terminal; each line it prints with a tick is a check of its own."""
     plot = tmp_path / "plot.png"
     done = subprocess.run([sys.executable, str(ROOT / "docs" / "examples" / "flights.py"), "--plot", str(plot)],

@@ -269,14 +269,14 @@ def tree_of(folder: Path) -> tuple[dict[str, Any], dict[int, dict[str, Any]]]:
     return snapshot, tables
 
 
-def test_marker_and_lock(folder: Path) -> None:
+def test_the_folder_has_the_documented_files(folder: Path) -> None:
     assert (folder / "FORMAT").read_bytes().split(b"\n")[0] == b"1"
     assert (folder / "LOCK").read_bytes().strip().isdigit()
     kinds = {path.suffix or path.name.split("-")[0] for path in folder.iterdir()}
     assert kinds == {"FORMAT", "CURRENT", "LOCK", "MANIFEST", "OPTIONS", ".log", ".table", ".values"}
 
 
-def test_stored_options(folder: Path) -> None:
+def test_stored_options_are_as_documented(folder: Path) -> None:
     line, check, end = (folder / "OPTIONS").read_bytes().split(b"\n")
     assert (check, end) == (b"%08x" % crc32c(line), b"")
     assert json.loads(line)["version"] == 1

@@ -19,7 +19,7 @@ def test_page_is_up_to_date() -> None:
     assert (DOCS / "functions.md").read_text("utf-8") == made, "make it again: python docs/make_functions.py"
 
 
-def test_page_names_all() -> None:
+def test_the_page_names_every_function() -> None:
     page = (DOCS / "functions.md").read_text("utf-8").replace("\\|", "|")
     for overload in registry.all_overloads():
         assert f"| `{overload.name}` |" in page

@@ -131,7 +131,7 @@ def answer_of(call: Callable[..., Any], *arguments: Any) -> Any:
         return "error"
 
 
-def test_redis_py(client: Any) -> None:
+def test_the_client_redis_py_works(client: Any) -> None:
     assert client.set("greeting", b"\x00\r\nhello") and client.get("greeting") == b"\x00\r\nhello"
     assert client.set("greeting", "x", nx=True) is None and client.set("short", "x", px=30)
     assert client.expire("greeting", 100) and 98 <= client.ttl("greeting") <= 100
@@ -170,7 +170,7 @@ def test_requests_come_in_any_pieces(package: Path, database: Database) -> None:
     (b"*1\r\n$99999999999\r\n", rb"-ERR Protocol error: .*\r\n"), (b"*-1\r\n", rb"-ERR Protocol error: .*\r\n"),
     (b"*1\r\n$4\r\nPING\r\n*2\r\n$4\r\nPING\r\n$1\r\nx\r\n", rb"\+PONG\r\n\$1\r\nx\r\n"),
     (b"*2\r\n$4\r\nAUTH\r\n$5\r\nwrong\r\n", rb"-NOAUTH .*\r\n")])
-def test_the_wire(port: int, sent: bytes, answer: bytes) -> None:
+def test_requests_are_parsed_in_any_pieces(port: int, sent: bytes, answer: bytes) -> None:
     """Also when it comes byte by byte; what is no request ends the connection."""
     import socket
     for pieces in ([sent], [sent[at:at + 1] for at in range(len(sent))]):
@@ -190,7 +190,7 @@ def test_the_wire(port: int, sent: bytes, answer: bytes) -> None:
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_redis_cli(port: int) -> None:
+def test_the_client_redis_cli_works(port: int) -> None:
     program = shutil.which("redis-cli")
     assert program, "apt-get install redis-tools"
 

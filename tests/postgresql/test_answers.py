@@ -93,11 +93,12 @@ def compare(server: PostgresServer, session: SqlSession, seed: int, queries: int
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_random_statements(postgresql: PostgresServer, session: SqlSession, seed: int) -> None:
+def test_random_statements_give_postgresqls_answers(postgresql: PostgresServer, session: SqlSession, seed: int) -> None:
     compare(postgresql, session, seed, QUERIES, CHANGES)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1200))
-def test_long_random_statements(postgresql: PostgresServer, session: SqlSession, seed: int) -> None:
+def test_many_random_statements_give_postgresqls_answers(postgresql: PostgresServer, session: SqlSession,
+                                                         seed: int) -> None:
     compare(postgresql, session, seed, 10 * QUERIES, 10 * CHANGES)

@@ -44,6 +44,6 @@ def test_a_sample_of_the_scripts() -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", SCRIPTS)
-def test_long_each_script(name: str) -> None:
+def test_each_script_gives_the_recorded_answers(name: str) -> None:
     found = complaints(SCRIPTS[name])
     assert not found, "\n".join(found[:10])

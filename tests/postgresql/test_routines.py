@@ -51,11 +51,11 @@ def compare(server: PostgresServer, seed: int, level: str) -> None:
 
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("seed", range(3))
-def test_random_routines(postgresql: PostgresServer, seed: int, level: str) -> None:
+def test_random_routines_behave_as_in_postgresql(postgresql: PostgresServer, seed: int, level: str) -> None:
     compare(postgresql, 3 * seed + LEVELS.index(level), level)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1600))
-def test_long_random_routines(postgresql: PostgresServer, seed: int) -> None:
+def test_many_random_routines_behave_as_in_postgresql(postgresql: PostgresServer, seed: int) -> None:
     compare(postgresql, seed, LEVELS[seed % 3])

@@ -19,7 +19,7 @@ SCRIPTS = sorted((Path(__file__).parent / "scripts").glob("*.sql"))
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)
-def test_script(postgresql: PostgresServer, path: Path) -> None:
+def test_a_script_gives_postgresqls_answers(postgresql: PostgresServer, path: Path) -> None:
     wrong = []
     # closed whatever fails: an open transaction would keep the next script waiting
     with judge_of(postgresql.connect()) as judge, phantomdb.open(

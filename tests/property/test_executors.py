@@ -212,7 +212,7 @@ def test_executors_agree(ways: Ways, is_portable: bool) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("is_portable", [True, False], ids=["beside-duckdb", "own-types"])
-def test_long_executors_agree(ways: Ways, is_portable: bool) -> None:
+def test_executors_agree_on_many_queries(ways: Ways, is_portable: bool) -> None:
     ways.counts.clear()
 
     @settings(max_examples=420)

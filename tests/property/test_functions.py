@@ -412,7 +412,7 @@ def test_casts_agree(source: Type, target: Type, is_explicit: bool, vector: Vect
     run()
 
 
-def test_enough_is_compared() -> None:
+def test_the_lists_of_cases_are_not_empty() -> None:
     """The lists above are not empty by mistake."""
     assert len(cases()) > 200
     assert len(cast_cases()) > 200

@@ -196,7 +196,7 @@ def machine() -> Iterator[Machine]:
     made.close()
 
 
-def test_all_is_counted(machine: Machine) -> None:
+def test_verify_counts_all_rows_and_entries(machine: Machine) -> None:
     # of row 1 every index has an entry, the two over elements more; of row 2 the partial one has none
     assert machine.check() == {"row_tables": 1, "rows": 2, "index_entries": 10 + 8}
     assert machine.db.verify()["index_entries"] == 18

@@ -45,7 +45,7 @@ def run_in_memory(operations: list[Operation], options: dict[str, Any]) -> list[
 
 @pytest.mark.parametrize("name", REGRESSIONS)
 @pytest.mark.parametrize("options", OPTION_SETS.values(), ids=OPTION_SETS)
-def test_what_failed_once(name: str, options: dict[str, Any]) -> None:
+def test_histories_that_once_failed_equal_the_model(name: str, options: dict[str, Any]) -> None:
     run_on_disk(REGRESSIONS[name], options)
 
 
@@ -82,14 +82,14 @@ def require_right_answers(seed: int) -> None:
 
 
 @pytest.mark.parametrize("first", range(0, 40, 10))
-def test_random_histories(first: int) -> None:
+def test_random_histories_equal_the_model(first: int) -> None:
     for seed in range(first, first + 10):
         require_right_answers(seed)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("first", range(1000, 5000, 100))
-def test_random_histories_many(first: int) -> None:
+def test_many_random_histories_equal_the_model(first: int) -> None:
     for seed in range(first, first + 100):
         require_right_answers(seed)
 

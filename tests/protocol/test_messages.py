@@ -42,7 +42,7 @@ def test_whole_numbers_of_any_size(value: int) -> None:
 
 
 @pytest.mark.parametrize("size", [0, 1, 2, 3, 4, 8, 15, 16, 17, 255, 256, 65536])
-def test_extensions(size: int) -> None:
+def test_extensions_of_each_size_equal_msgpacks(size: int) -> None:
     own = Codec(lambda value: Extension(5, bytes(value)), lambda code, data: (code, data))
     assert own.pack(bytearray(size)) == msgpack.packb(msgpack.ExtType(5, bytes(size)))
     assert own.unpack(msgpack.packb(msgpack.ExtType(5, bytes(size)))) == (5, bytes(size))
@@ -94,7 +94,7 @@ def test_what_cannot_be_written() -> None:
 @pytest.mark.parametrize("data", [
     b"", b"\xc1", b"\x01\x01", b"\xa1\xff", b"\xdd\xff\xff\xff\xff", b"\xdf\xff\xff\xff\xff", b"\xc6\xff\xff\xff\xff",
     b"\x91" * 100_000, b"\x81\x90\x01", b"\x81\x80\x01", b"\xd4\x63\x00", b"\xd6\x02\x7f\xff\xff\xfe"])
-def test_damaged_values(data: bytes) -> None:
+def test_damaged_values_raise_corruption(data: bytes) -> None:
     with pytest.raises(CorruptionError):
         unpacked(data)
 

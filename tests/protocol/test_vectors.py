@@ -15,7 +15,7 @@ VECTORS = json.loads(FILE.read_text("utf-8"))
 
 
 @pytest.mark.parametrize("vector", VECTORS["frames"], ids=lambda vector: vector["name"])
-def test_frames(vector: dict[str, Any]) -> None:
+def test_frames_equal_their_vectors(vector: dict[str, Any]) -> None:
     name, data = vector["name"], bytes.fromhex(vector["hex"])
     if name in HANDSHAKE:
         assert HANDSHAKE[name] == data
@@ -33,7 +33,7 @@ def test_frames(vector: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("vector", VECTORS["values"], ids=lambda vector: vector["name"])
-def test_values(vector: dict[str, Any]) -> None:
+def test_values_equal_their_vectors(vector: dict[str, Any]) -> None:
     data = bytes.fromhex(vector["hex"])
     assert packed(read(vector["value"])) == data
     assert written(unpacked(data)) == vector["value"]
@@ -51,7 +51,7 @@ def fits(expected: Any, answer: Any) -> bool:
 
 
 @pytest.mark.parametrize("session", VECTORS["sessions"], ids=lambda session: session["name"])
-def test_sessions(session: dict[str, Any]) -> None:
+def test_the_server_answers_as_the_recorded_sessions_say(session: dict[str, Any]) -> None:
     """What the client says is sent byte by byte, and the server answers as it stands there."""
     steps = iter(session["steps"])
     with line() as connection:

@@ -55,7 +55,7 @@ def count(server: Server, table: str = "item") -> int:
 # -------------------------------------------------------------------- keys and roles
 
 @each_protocol
-def test_keys_and_roles(serve: Serve, kind: type[Client]) -> None:
+def test_each_protocol_checks_keys_and_roles(serve: Serve, kind: type[Client]) -> None:
     server = serve()
     for wrong in ("", "nonsense", server.keys["writer"][:-4] + "AAAA"):
         assert code_of(server.client, kind, "", wrong) == "unauthorized"
@@ -143,7 +143,8 @@ def test_without_its_keys_a_server_opens_to_nobody(serve: Serve, kind: type[Clie
 # -------------------------------------------------------------------- limits
 
 @each_protocol
-def test_threads_and_queue(serve: Serve, kind: type[Client], pool: ThreadPoolExecutor) -> None:
+def test_requests_beyond_threads_and_queue_are_refused(serve: Serve, kind: type[Client],
+                                                       pool: ThreadPoolExecutor) -> None:
     server = serve(threads=1, queue=1)
     first, second = server.client(kind), server.client(kind)
     until(lambda: not server.figure("requests_running"))
@@ -157,7 +158,7 @@ def test_threads_and_queue(serve: Serve, kind: type[Client], pool: ThreadPoolExe
 
 
 @each_protocol
-def test_time_limit(serve: Serve, kind: type[Client]) -> None:
+def test_the_time_limit_stops_a_statement(serve: Serve, kind: type[Client]) -> None:
     server = serve(request_timeout_s=0.3)
     client = server.client(kind)
     assert code_of(client.insert, "slow") == "statement_timeout"
@@ -177,7 +178,7 @@ def test_each_call_of_flight_is_a_connection(serve: Serve, pool: ThreadPoolExecu
 
 
 @pytest.mark.parametrize("kind", [kind for kind in CLIENTS if kind is not Flight], ids=lambda kind: kind.protocol)
-def test_connections(serve: Serve, kind: type[Client]) -> None:
+def test_connections_beyond_the_limit_are_refused(serve: Serve, kind: type[Client]) -> None:
     server = serve(connections_max=4)
     clients = []
     with pytest.raises(Exception, match=r"overloaded|503"):
@@ -201,7 +202,7 @@ def test_size_of_a_message(serve: Serve, kind: type[Client]) -> None:
 
 
 @with_transactions
-def test_transactions(serve: Serve, kind: type[Client]) -> None:
+def test_transactions_beyond_the_limit_are_refused(serve: Serve, kind: type[Client]) -> None:
     server = serve(transactions_max=2)
     first, second, third = (server.client(kind) for _ in range(3))
     first.begin()
@@ -319,7 +320,8 @@ def test_readers_do_not_take_all_connections(serve: Serve, kind: type[Client]) -
 # -------------------------------------------------------------------- log and counters
 
 @each_protocol
-def test_log_and_metrics(serve: Serve, kind: type[Client], caplog: pytest.LogCaptureFixture) -> None:
+def test_requests_are_logged_and_counted_without_secrets(serve: Serve, kind: type[Client],
+                                                         caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO, "phantomdb.server")
     server = serve()
     labels = {"method": "POST"} if kind is Http else {"protocol": kind.protocol}

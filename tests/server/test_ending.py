@@ -50,7 +50,7 @@ def ends(done: subprocess.CompletedProcess[str]) -> list[dict[str, Any]]:
     ("when_serving(lambda _, home: home.fail(KeyError('a secret')))", "an internal error", 1),
 ], ids=["SIGTERM", "SIGINT", "SIGHUP", "failure", "failure, then SIGTERM", "failure, then stuck", "no reason", "exit",
         "bug"])
-def test_reason_and_status(tmp_path: Path, program: str, reason: str, status: int) -> None:
+def test_the_log_and_the_exit_status_tell_why_it_ended(tmp_path: Path, program: str, reason: str, status: int) -> None:
     done = run(tmp_path, program)
     [end] = ends(done)
     assert reason in end["reason"] and end["status"] == done.returncode == status, done.stderr

@@ -75,7 +75,7 @@ def test_results_that_nobody_reads_on_make_room(client: Client) -> None:
 
 
 @pytest.mark.parametrize("kind", ["application/x-ndjson", "text/csv", "application/vnd.apache.arrow.stream"])
-def test_streams(client: Client, kind: str) -> None:
+def test_each_streamed_format_has_all_rows(client: Client, kind: str) -> None:
     answer = client.post("/sql", json={"sql": "SELECT n, t FROM number ORDER BY n"}, headers={"accept": kind})
     assert answer.headers["content-type"].startswith(kind)
     if kind.endswith("ndjson"):

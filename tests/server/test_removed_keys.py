@@ -53,7 +53,7 @@ def subscribed(client: Client, key: Headers) -> Iterator[ClientConnection]:
         yield socket
 
 
-def test_websockets(client: Client, folder: Path) -> None:
+def test_a_removed_key_ends_its_websockets(client: Client, folder: Path) -> None:
     with (subscribed(client, headers(folder, "leaver")) as leaver,
           subscribed(client, headers(folder, "stayer")) as stayer):
         keys.remove(folder, "leaver")
@@ -73,7 +73,7 @@ def test_websockets(client: Client, folder: Path) -> None:
         assert "again" in str(stayer.recv(timeout=120))
 
 
-def test_events(client: Client, folder: Path) -> None:
+def test_a_removed_key_ends_its_event_streams(client: Client, folder: Path) -> None:
     with client.stream("POST", "/graphql", json={"query": WATCHED},
                        headers=headers(folder, "leaver", accept="text/event-stream")) as answer:
         lines = (line for line in answer.iter_lines() if line)
@@ -83,7 +83,7 @@ def test_events(client: Client, folder: Path) -> None:
         assert list(lines) == ["event: complete", "data:"]
 
 
-def test_streams_and_pages(client: Client, folder: Path) -> None:
+def test_a_removed_key_ends_its_streams_and_pages(client: Client, folder: Path) -> None:
     key = headers(folder, "leaver", accept="application/x-ndjson")
     text = "SELECT n, repeat('x', 1000) AS t FROM generate_series(1, 1000000) AS s(n)"
     with client.stream("POST", "/sql", json={"sql": text}, headers=key) as answer:
@@ -119,7 +119,7 @@ def test_a_page_that_waits_for_its_turn(folder: Path, page: int) -> None:
         assert service.running == service.waiting == 0 and client.rows("SELECT 1", headers=stayer) == [[1]]
 
 
-def test_transactions(client: Client, folder: Path) -> None:
+def test_a_removed_key_ends_its_transactions(client: Client, folder: Path) -> None:
     """Their locks are free, and no new key of the same name gets into them."""
     key = headers(folder, "leaver")
     key["phantom-transaction"] = client.post("/transactions", json={}, headers=key).json()["transaction"]
@@ -131,7 +131,7 @@ def test_transactions(client: Client, folder: Path) -> None:
     until(lambda: len(client.service.leases) == 0)           # its end is told to the event loop
 
 
-def test_statements_that_run(client: Client, folder: Path) -> None:
+def test_a_removed_key_stops_its_running_statements(client: Client, folder: Path) -> None:
     """It waits for a row, and would change it afterwards."""
     stayer = headers(folder, "stayer")
     stayer["phantom-transaction"] = client.post("/transactions", json={}, headers=stayer).json()["transaction"]

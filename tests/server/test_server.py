@@ -135,7 +135,7 @@ def test_the_log_tells_of_defects_without_data() -> None:
     assert "secret" not in str(line)
 
 
-def test_metrics(client: Client) -> None:
+def test_metrics_are_served_without_names_of_data(client: Client) -> None:
     client.sql("SELECT 1")
     client.get("/collections/secret-name")
     found = client.get("/metrics")

@@ -127,7 +127,7 @@ def test_bad_tokens_are_refused_and_not_taken_for_anonymous(client: Client, kind
         assert heard(socket) == 4403
 
 
-def test_audience_and_issuer(serve: Serve) -> None:
+def test_a_token_needs_the_right_audience_and_issuer(serve: Serve) -> None:
     client = serve(jwt_audience=("notes", "more"), jwt_issuer=("us",))
     assert ask(client, token(aud=["x", "notes"], iss="us")) == notes(1)
     for claims in ({"aud": "x", "iss": "us"}, {"iss": "us"}, {"aud": "notes", "iss": "u"}, {"aud": "notes"},
@@ -136,7 +136,7 @@ def test_audience_and_issuer(serve: Serve) -> None:
     assert ask(client, None) == 401, "there is no local user: a proxy would pass for one"
 
 
-def test_public_keys(serve: Serve, tmp_path: Path) -> None:
+def test_tokens_are_verified_by_public_keys(serve: Serve, tmp_path: Path) -> None:
     private = {"RS256": rsa.generate_private_key(65537, 2048), "ES256": ec.generate_private_key(ec.SECP256R1()),
                "EdDSA": ed25519.Ed25519PrivateKey.generate()}
     described = [{**jwt.get_algorithm_by_name(name).to_jwk(key.public_key(), as_dict=True), "kid": name}
@@ -162,7 +162,7 @@ def test_a_bad_file_of_keys_is_named(tmp_path: Path, text: str | None, words: st
 
 
 @pytest.mark.parametrize("options", [{"anonymous_role": "Admin"}, {"jwt_audience": ("x",)}])
-def test_bad_options(options: dict[str, Any]) -> None:
+def test_wrong_token_options_are_refused(options: dict[str, Any]) -> None:
     with pytest.raises(InvalidArgument):
         tokens_of(ServerOptions(**options))
 

@@ -83,7 +83,7 @@ def test_what_differs_is_found(engine: sa.Engine) -> None:
     assert sorted(kinds) == ["add_column", "add_index", "modify_default", "modify_type", "remove_index"]
 
 
-def test_operations(engine: sa.Engine) -> None:
+def test_the_operations_of_migrations_run(engine: sa.Engine) -> None:
     """Those that migrations are made of, and batches, which SQLite needs."""
     with engine.begin() as connection:
         op = Operations(MigrationContext.configure(connection))
@@ -142,7 +142,7 @@ def downgrade():
 """
 
 
-def test_commands(tmp_path: Path) -> None:
+def test_alembics_commands_run(tmp_path: Path) -> None:
     """revision, upgrade, check, downgrade, and the migrations as a text of SQL."""
     scripts = tmp_path / "scripts"
     (scripts / "versions").mkdir(parents=True)

@@ -126,7 +126,7 @@ def test_a_statement_that_is_cancelled_ends() -> None:
     with_engine(work)
 
 
-def test_streams_of_rows() -> None:
+def test_results_are_streamed() -> None:
     async def work(engine: AsyncEngine) -> None:
         numbers = sa.text("SELECT * FROM generate_series(1, 1000) AS n(i) ORDER BY i")
         async with engine.connect() as connection:

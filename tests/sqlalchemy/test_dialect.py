@@ -62,7 +62,7 @@ def test_options_of_the_url(tmp_path: Path) -> None:
     "phantomdb://",
     "phantomdb:///data?colour=red", "phantomdb:///data?block_bytes=many", "phantomdb:///data?create=maybe",
     "phantomdb:///data?durability=none&durability=commit", "phantomdb://user@/data"])
-def test_wrong_urls(url: str) -> None:
+def test_wrong_urls_are_refused(url: str) -> None:
     with pytest.raises(sa.exc.ArgumentError):
         sa.create_engine(url).connect()
 
@@ -179,7 +179,7 @@ def test_insert_select_update_delete(engine: sa.Engine, item: sa.Table) -> None:
     assert count(engine, item) == 3
 
 
-def test_on_conflict(engine: sa.Engine, item: sa.Table) -> None:
+def test_on_conflict_skips_or_updates(engine: sa.Engine, item: sa.Table) -> None:
     insert = postgresql.insert(item)
     with engine.begin() as connection:
         connection.execute(insert.values(name="a", price=1))
@@ -198,7 +198,7 @@ def test_joins_groups_windows_and_common_tables(engine: sa.Engine, item: sa.Tabl
         assert connection.execute(query).all() == [("b", 2, 2), ("c", 1, 1)]
 
 
-def test_sequences(engine: sa.Engine) -> None:
+def test_sequences_are_created_used_and_dropped(engine: sa.Engine) -> None:
     metadata = sa.MetaData()
     numbers = sa.Sequence("numbers", start=10, increment=5, metadata=metadata)
     table = sa.Table("t", metadata, sa.Column("id", sa.Integer, numbers, primary_key=True), sa.Column("x", sa.Text))
@@ -216,7 +216,8 @@ def test_sequences(engine: sa.Engine) -> None:
     ("INSERT INTO item (name) VALUES ('a'), ('a')", sa.exc.IntegrityError, "23505"),
     ("SELECT * FROM nothing", sa.exc.ProgrammingError, "42P01"),
     ("SELECT 1 / 0", sa.exc.DataError, "22012")])
-def test_errors(engine: sa.Engine, item: sa.Table, statement: str, kind: Any, sqlstate: str) -> None:
+def test_errors_have_their_class_and_keep_the_connection(engine: sa.Engine, item: sa.Table, statement: str, kind: Any,
+                                                         sqlstate: str) -> None:
     with engine.connect() as connection, pytest.raises(kind) as caught:
         connection.exec_driver_sql(statement)
     assert caught.value.orig.sqlstate == sqlstate and not caught.value.connection_invalidated
@@ -224,7 +225,7 @@ def test_errors(engine: sa.Engine, item: sa.Table, statement: str, kind: Any, sq
 
 # -------------------------------------------------------------------- transactions
 
-def test_commit_and_rollback(engine: sa.Engine, item: sa.Table) -> None:
+def test_only_committed_rows_stay(engine: sa.Engine, item: sa.Table) -> None:
     with engine.connect() as connection:
         connection.execute(item.insert().values(name="a"))
         connection.rollback()
@@ -234,7 +235,7 @@ def test_commit_and_rollback(engine: sa.Engine, item: sa.Table) -> None:
     assert count(engine, item) == 1
 
 
-def test_savepoints(engine: sa.Engine, item: sa.Table) -> None:
+def test_a_savepoint_undoes_a_failed_insert(engine: sa.Engine, item: sa.Table) -> None:
     with engine.begin() as connection:
         connection.execute(item.insert().values(name="a"))
         with pytest.raises(sa.exc.IntegrityError), connection.begin_nested():
@@ -244,7 +245,7 @@ def test_savepoints(engine: sa.Engine, item: sa.Table) -> None:
     assert count(engine, item) == 2
 
 
-def test_isolation_levels(engine: sa.Engine, item: sa.Table) -> None:
+def test_isolation_levels_are_set_or_refused(engine: sa.Engine, item: sa.Table) -> None:
     assert engine.dialect.default_isolation_level == "SERIALIZABLE"
     with engine.connect() as plain:
         for level in ("SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED", "AUTOCOMMIT"):
@@ -278,7 +279,7 @@ def test_write_skew_is_refused_where_serializable(engine: sa.Engine, item: sa.Ta
                 two.commit()
 
 
-def test_read_only(engine: sa.Engine, item: sa.Table) -> None:
+def test_a_read_only_connection_refuses_writes(engine: sa.Engine, item: sa.Table) -> None:
     with engine.connect().execution_options(postgresql_readonly=True) as connection:
         with pytest.raises(sa.exc.InternalError):
             connection.execute(item.insert().values(name="a"))
@@ -333,7 +334,7 @@ def test_values_go_in_and_come_out(engine: sa.Engine, type_: Any, values: list[A
     assert sorted(map(repr, returned)) == sorted(map(repr, found))
 
 
-def test_intervals_of_months(engine: sa.Engine) -> None:
+def test_a_month_of_an_interval_is_read_as_thirty_days(engine: sa.Engine) -> None:
     with engine.connect() as connection:
         given = sa.literal_column("INTERVAL '1 month 2 days 3 seconds'", postgresql.INTERVAL())
         assert connection.scalar(sa.select(given)) == datetime.timedelta(days=32, seconds=3)
@@ -353,7 +354,7 @@ def test_values_of_columns_without_a_known_type(engine: sa.Engine) -> None:
         assert connection.scalar(sa.select(span)) == 3 * hour
 
 
-def test_json_paths(engine: sa.Engine) -> None:
+def test_json_paths_and_operators_select_rows(engine: sa.Engine) -> None:
     table = sa.Table("t", sa.MetaData(), sa.Column("x", postgresql.JSONB))
     table.metadata.create_all(engine)
     with engine.begin() as connection:
@@ -381,7 +382,7 @@ def test_a_serializer_of_ones_own(tmp_path: Path) -> None:
 
 # -------------------------------------------------------------------- reflection
 
-def test_reflection(engine: sa.Engine) -> None:
+def test_reflection_finds_tables_keys_and_indexes(engine: sa.Engine) -> None:
     metadata = sa.MetaData()
     sa.Table("parent", metadata,
              sa.Column("id", sa.Integer, sa.Identity(always=True, start=5), primary_key=True),
@@ -496,7 +497,7 @@ class Book(Base):
     author: Mapped[Author] = relationship(back_populates="books")
 
 
-def test_orm(engine: sa.Engine) -> None:
+def test_the_orm_saves_joins_and_cascades(engine: sa.Engine) -> None:
     Base.metadata.create_all(engine)
     with Session(engine) as session:
         author = Author(name="Ann", born=datetime.date(1970, 1, 2),

@@ -94,32 +94,32 @@ def sqlalchemy(packages: Path, *tests: str, driver: str = "phantomdb") -> int:
 
 
 @pytest.mark.sample
-def test_sqlalchemy_sample(packages: Path) -> None:
+def test_a_sample_of_sqlalchemys_suite_passes(packages: Path) -> None:
     assert sqlalchemy(packages, "test/sql/test_query.py", "test/sql/test_returning.py", "test/sql/test_insert_exec.py",
                       "test/orm/test_unitofworkv2.py", "test/dialect/test_suite.py", "test/sql/test_defaults.py",
                       "test/sql/test_sequences.py", "test/sql/test_types.py", "test/orm/test_eager_relations.py",
                       "test/orm/inheritance/test_basic.py", "test/dialect/postgresql/test_on_conflict.py") > 2000
 
 
-def test_sqlalchemy(packages: Path) -> None:
+def test_sqlalchemys_suite_passes(packages: Path) -> None:
     assert sqlalchemy(packages, "test/dialect/test_suite.py", "test/sql", "test/engine", "test/orm", "test/ext") > 4000
 
 
-def test_sqlalchemy_with_asyncio(packages: Path) -> None:
+def test_sqlalchemys_asyncio_suite_passes(packages: Path) -> None:
     assert sqlalchemy(packages, "test/ext/asyncio", driver="phantomdb+asyncio") > 100
 
 
 @pytest.mark.sample
-def test_alembic_sample(packages: Path) -> None:
+def test_a_sample_of_alembics_suite_passes(packages: Path) -> None:
     assert run_of_sqlalchemy(next(packages.glob("alembic-*")), ["tests/test_postgresql.py"]) > 100
 
 
-def test_alembic(packages: Path) -> None:
+def test_alembics_suite_passes(packages: Path) -> None:
     assert run_of_sqlalchemy(next(packages.glob("alembic-*")), ["tests"]) > 600
 
 
 @pytest.mark.sample
-def test_pandas(tmp_path: Path) -> None:
+def test_the_sql_suite_of_pandas_passes(tmp_path: Path) -> None:
     """But for the tests that read a file which the package does not have."""
     import pandas
     tests = Path(pandas.__file__).parent / "tests" / "io" / "test_sql.py"

@@ -24,7 +24,7 @@ MUTATIONS = {
         "tests/docs/test_docs.py::test_made_page_is_up_to_date"),
     "a feed yields plain tuples": Mutation(
         "core/storage/feed.py", "yield Batch(timestamp, tuple(Change", "yield (timestamp, tuple(Change",
-        "tests/docs/test_docs.py::test_python_runs"),
+        "tests/docs/test_docs.py::test_the_python_of_each_page_runs"),
     "importing the package loads json": Mutation(
         "__init__.py", "TYPE_CHECKING = False", "import json\nTYPE_CHECKING = False",
         "tests/test_packaging.py::test_import_is_light"),
@@ -44,7 +44,7 @@ MUTATIONS = {
         "tests/core/storage/test_ingest.py::test_a_manifest_that_cannot_be_written"),
     "an ingest goes below tables that it overlaps": Mutation(
         "core/storage/ingest.py", "if depth and overlapping(", "if False and overlapping(",
-        "tests/core/storage/test_ingest.py::test_equals_a_dictionary"),
+        "tests/core/storage/test_ingest.py::test_any_history_equals_a_dictionary"),
     "feeds are not told of an ingest": Mutation(
         "core/storage/ingest.py", "publish_ingest(timestamp, first, last)", "publish_ingest(timestamp, None, last)",
         "tests/core/storage/test_ingest.py::test_an_open_feed_sees_ingests_in_commit_order"),
@@ -98,16 +98,16 @@ MUTATIONS = {
     "writers are not told that the disk is full": Mutation(
         "core/storage/background.py", "set_background_failure(0 if error is None else _status_of(error))",
         "set_background_failure(0)",
-        "tests/crash/test_faults.py::test_a_full_disk"),
+        "tests/crash/test_faults.py::test_a_full_disk_refuses_writes_until_there_is_space"),
     "writers are not told that there is space again": Mutation(
         "core/storage/background.py", "self._errors.pop(kind, None) is not None", "False",
-        "tests/crash/test_faults.py::test_a_full_disk"),
+        "tests/crash/test_faults.py::test_a_full_disk_refuses_writes_until_there_is_space"),
     "closing does not seal the manifest": Mutation(
         "core/storage/store.py", "self.manifest.seal()  ", "pass  ",
-        "tests/crash/test_bit_flips.py::test_flipped_bits"),
+        "tests/crash/test_bit_flips.py::test_a_flipped_bit_gives_the_right_answer_or_a_named_error"),
     "open databases are forgotten at exit": Mutation(
         "core/instance.py", "atexit.register(_abandon_all)", "",
-        "tests/crash/test_process_exit.py::test_ending_without_closing"),
+        "tests/crash/test_process_exit.py::test_exit_without_closing_is_silent_and_keeps_the_data"),
     # transactions and compaction
     "get_for_update keeps its snapshot after waiting": Mutation(
         "core/storage/transactions.py", "self._core.refresh()\n        return self.get_validated",
@@ -134,7 +134,7 @@ MUTATIONS = {
         "tests/core/tables/test_upkeep.py::test_opening_goes_on_with_a_build"),
     "an index build that a crash interrupted stays unfinished": Mutation(
         "core/tables/upkeep.py", "unfinished_builds(tables.catalogs.as_of(0)), left_ids", "[], left_ids",
-        "tests/crash/test_definitions_sweep.py::test_sampled_crashes"),
+        "tests/crash/test_definitions_sweep.py::test_sampled_crashes_leave_whole_definitions"),
     "an index build that fails is forgotten": Mutation(
         "core/tables/upkeep.py",
         "self._waiting.append(item)\n                self._condition.notify_all()\n            raise",
@@ -142,10 +142,10 @@ MUTATIONS = {
         "tests/core/tables/test_upkeep.py::test_create_index_is_shown_and_handed_over"),
     "the sweeper keeps a delete that a foreign key refused": Mutation(
         "core/tables/sweep.py", "rows.transaction.core.rollback_to(mark)", "pass",
-        "tests/core/tables/test_upkeep.py::test_foreign_keys"),
+        "tests/core/tables/test_upkeep.py::test_the_sweeper_obeys_foreign_keys"),
     "the sweeper leaves deferred checks deferred": Mutation(
         "core/tables/sweep.py", "rows.pending.set_mode(None, False)", "pass",
-        "tests/core/tables/test_upkeep.py::test_foreign_keys"),
+        "tests/core/tables/test_upkeep.py::test_the_sweeper_obeys_foreign_keys"),
     "the sweeper removes rows that have not expired": Mutation(
         "core/tables/sweep.py", "not layout.expiry.is_alive(row, rows.now)", "True",
         "tests/core/tables/test_upkeep.py::test_a_row_that_is_alive_is_never_removed"),

@@ -134,7 +134,7 @@ def test_an_anchor_with_an_old_map_keeps_the_outcome_that_the_new_group_needs() 
      partial(test_a_node_with_an_old_map_is_refused_by_each_leader, 3)),
     (Mutant(Serving, "_prepared", "asked.count > participant.tree_count", "False", "atomic"),
      test_an_anchor_with_an_old_map_keeps_the_outcome_that_the_new_group_needs)])
-def test_mistakes_are_found(mutant: Mutant, case: Callable[[], None]) -> None:
+def test_a_rule_of_splits_that_is_left_out_breaks_a_promise(mutant: Mutant, case: Callable[[], None]) -> None:
     with (mutant.patch(), mock.patch("phantomdb.cluster.transactions.splitting._held", return_value=set()),
           pytest.raises(Violation, match=f"^({mutant.complaint}):")):
         case()

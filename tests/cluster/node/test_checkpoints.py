@@ -64,7 +64,7 @@ def fetch_all(fetch: Fetch, source: Source, random: Random, loss: float) -> int:
 
 @pytest.mark.parametrize("loss", [0.0, 0.2])
 @pytest.mark.parametrize("sizes", [(), (0,), (10,), (0, 1, 1000, 0), (7, 700, 70)])
-def test_all_arrives(sizes: tuple[int, ...], loss: float) -> None:
+def test_a_checkpoint_arrives_whole_despite_lost_answers(sizes: tuple[int, ...], loss: float) -> None:
     for seed in range(20):
         random = Random(seed)
         source, target = Source(**{f"f{number}": random.randbytes(size) for number, size in enumerate(sizes)}), Target()

@@ -133,7 +133,7 @@ def deadlock() -> RetryableConflict:
 
 
 @pytest.mark.parametrize("error", [deadlock(), DiskFull("full"), OutOfMemory(), Elsewhere(3), NoAnswer()], ids=repr)
-def test_errors_travel(error: PhantomError) -> None:
+def test_an_error_arrives_with_its_class_and_fields(error: PhantomError) -> None:
     async def fail(_node: int, _request: int) -> int:
         raise error
 

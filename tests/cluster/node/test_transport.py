@@ -232,7 +232,7 @@ def test_a_name_is_followed_to_its_new_address(make: Make, hosts: dict[str, list
     assert passes(source, after, [message], 20, f"node.test:{port}") == [message]
 
 
-def test_ipv6(make: Make) -> None:
+def test_messages_arrive_over_ipv6(make: Make) -> None:
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
     except OSError:

@@ -28,7 +28,7 @@ def complaint(pattern: str, first: int = 0) -> str:
 
 
 @pytest.mark.parametrize("name", MUTANTS)
-def test_mistakes_are_found(name: str) -> None:
+def test_the_checkers_find_each_mutant(name: str) -> None:
     mutant = MUTANTS[name]
     with mutant.patch():
         assert "seed" in complaint(mutant.complaint, mutant.seed)
@@ -92,6 +92,6 @@ def swap(start: float, end: float, expected: int, value: int, result: int) -> Ca
     ([write(0, 9, 1), write(0, 9, 2), write(0, 9, 3), read(1, 2, 3), read(3, 4, 1), read(5, 6, 2)], True),
     ([write(0, 9, 1), write(0, 9, 2), read(1, 2, 1), read(3, 4, 2), read(5, 6, 1)], False),
 ])
-def test_linearizability(calls: list[Call], verdict: bool) -> None:
+def test_known_histories_get_the_right_verdict_on_linearizability(calls: list[Call], verdict: bool) -> None:
     assert is_linearizable(calls) is verdict
     assert is_linearizable(reversed(calls)) is verdict

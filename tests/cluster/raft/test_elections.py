@@ -320,7 +320,7 @@ def test_two_leaders_of_a_term_are_impossible() -> None:
 
 # ---- handing over --------------------------------------------------------------------------------
 
-def test_transfer() -> None:
+def test_a_transfer_makes_the_target_leader_and_keeps_the_log() -> None:
     group = Group()
     group.campaign(1)
     group.commit(1, b"a")

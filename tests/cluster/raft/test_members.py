@@ -36,7 +36,8 @@ def join(group: Group, replica: int) -> None:
     ((3, 4, 5), (1, 2, 3), {1: 9, 2: 9, 3: 1, 4: 2, 5: 3}, 2),
     ((1,), (1, 2, 3), {1: 9, 2: 0, 3: 0}, 0),
 ])
-def test_agreed(voters: tuple[int, ...], outgoing: tuple[int, ...], values: dict[int, int], agreed: int) -> None:
+def test_the_agreed_index_is_held_by_a_majority(voters: tuple[int, ...], outgoing: tuple[int, ...],
+                                                values: dict[int, int], agreed: int) -> None:
     members = Members(voters, (), outgoing, 5)
     assert members.agreed(values.__getitem__) == agreed
     assert members.has_majority({replica for replica, value in values.items() if value >= agreed})

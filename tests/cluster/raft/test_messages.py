@@ -17,7 +17,7 @@ MESSAGES = [VoteRequest(1, 2, 3, 4, 5, True), Heartbeat(1, 2, 3, 4, 5), Gone(1, 
 
 
 @pytest.mark.parametrize("message", MESSAGES, ids=lambda message: type(message).__name__)
-def test_there_and_back(message: Append) -> None:
+def test_a_decoded_message_equals_the_encoded_one(message: Append) -> None:
     assert decode(encode(message)) == message
 
 

@@ -50,7 +50,7 @@ def test_its_lease_lapses_and_a_read_waits_for_a_round(group: Group) -> None:
 @pytest.mark.parametrize("event", [
     lambda group: group.commit(1, b"entry") and group.exchange(), lambda group: group[1].lost(3, group.now),
     lambda group: group[2].read(1, group.now) or group.exchange()], ids=["a commit", "a lost follower", "a read"])
-def test_what_wakes_it(group: Group, event: Callable[[Group], object]) -> None:
+def test_work_makes_an_idle_leader_send_heartbeats_again(group: Group, event: Callable[[Group], object]) -> None:
     event(group)
     assert idle(group, 1.5) >= 10
     idle(group, 3)

@@ -26,7 +26,7 @@ def appends(group: Group) -> list[Append]:
     return [message for message in group.passed if isinstance(message, Append)]
 
 
-def test_entries_reach_everyone() -> None:
+def test_entries_are_replicated_and_committed_on_all_nodes() -> None:
     group = led_by_1()
     group.commit(1, b"a", b"b")
     group.exchange()

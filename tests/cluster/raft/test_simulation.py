@@ -10,7 +10,7 @@ FAILED_ONCE: list[tuple[int, float]] = [(130, 30.0), (102881, 10.0), (204854, 5.
 
 
 @pytest.mark.parametrize("first", range(0, 300, 50))
-def test_seeds(first: int) -> None:
+def test_simulated_faults_break_no_invariant(first: int) -> None:
     for seed in range(first, first + 50):
         Simulation(seed).run()
 
@@ -27,6 +27,6 @@ def test_one_seed_is_one_run(seed: int) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("first", range(10_000, 16_000, 500))
-def test_many_seeds(first: int) -> None:
+def test_long_simulations_break_no_invariant(first: int) -> None:
     for seed in range(first, first + 500):
         Simulation(seed).run(20.0)

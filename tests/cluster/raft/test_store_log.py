@@ -29,13 +29,13 @@ def run(seed: int, seconds: float = 2.0) -> None:
 
 
 @pytest.mark.parametrize("seed", [*range(11), 46])      # in the last a replica takes entries back
-def test_seeds(seed: int) -> None:
+def test_simulated_faults_break_no_invariant_of_the_real_log(seed: int) -> None:
     run(seed)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("first", range(1000, 3000, 100))
-def test_many_seeds(first: int) -> None:
+def test_long_simulations_break_no_invariant_of_the_real_log(first: int) -> None:
     for seed in range(first, first + 100):
         run(seed, 5.0)
 

@@ -84,7 +84,7 @@ def test_a_transaction_of_several_requests(follower: httpx.Client) -> None:
     assert rows(follower, "SELECT id FROM item WHERE id = 2") == [[2]]
 
 
-def test_streams_and_subscriptions(follower: httpx.Client) -> None:
+def test_each_node_serves_streams_and_subscriptions(follower: httpx.Client) -> None:
     with follower.stream("POST", "/graphql", headers={"accept": "text/event-stream"},
                          json={"query": "subscription { itemById(id: 1) { name } }"}) as answer:
         events = (line for line in answer.iter_lines() if line.startswith("data: "))
@@ -102,7 +102,7 @@ def test_streams_and_subscriptions(follower: httpx.Client) -> None:
         assert json.loads(peer.recv(120))["payload"] == {"data": {"itemById": {"name": "cup"}}}
 
 
-def test_mongodb(servers: list[Server]) -> None:
+def test_each_node_takes_writes_of_mongodb_clients(servers: list[Server]) -> None:
     for server in servers:
         with phantomdb.MongoClient(server.url) as client:
             client.shop.item.insert_one({"server": server.address})
@@ -130,7 +130,7 @@ def test_the_leader_changes_between_two_requests(servers: list[Server], follower
         assert answer.status_code == 200 and answer.json()["leader"] not in (0, leader), answer.text
 
 
-def test_figures(servers: list[Server], follower: httpx.Client) -> None:
+def test_metrics_show_each_node_and_the_lag_of_followers(servers: list[Server], follower: httpx.Client) -> None:
     """For Prometheus: each node tells its own, the leader how far the others are."""
     rows(follower, "INSERT INTO item VALUES (20, 'a') RETURNING id")
 

@@ -31,7 +31,7 @@ from phantomdb.server.parts import application
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 
 
-def test_all_addresses_change(nodes: list[Nearby], tmp_path: Path) -> None:
+def test_a_cluster_survives_a_change_of_all_addresses(nodes: list[Nearby], tmp_path: Path) -> None:
     """First of each by itself, then of two at once."""
     for places in ((1,), (0,), (2,), (0, 1)):
         for place in places:

@@ -557,7 +557,7 @@ FIRSTS = {mutant.complaint: name for name, (mutant, _) in reversed(MUTANTS.items
 
 @pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.long] * (name not in FIRSTS))
                                   for name in MUTANTS])
-def test_mistakes_are_found(name: str) -> None:
+def test_a_rule_of_the_protocol_that_is_left_out_breaks_a_promise(name: str) -> None:
     mutant, case = MUTANTS[name]
     with mutant.patch(), pytest.raises(Violation, match=f"^({mutant.complaint}):"):
         case()

@@ -48,21 +48,21 @@ def test_an_unknown_outcome_is_all_or_nothing() -> None:
     assert [verdict(history, lists) for lists in ({}, {0: [1], 1: [2]}, {0: [1]})] == ["right", "right", "kept in part"]
 
 
-def test_unique_names() -> None:
+def test_a_name_claimed_twice_or_lost_is_reported() -> None:
     history = [one(1, claims=[5]), one(2, claims=[5])]
     assert verdict(history, {}, ((5, 1), (5, 2))) == "twice"
     assert verdict(history, {}, ((5, 2),)) == "acknowledged and lost"
 
 
 @pytest.mark.parametrize(("level", "expected"), [*zip(LEVELS, ["a cycle", "right", "right"], strict=True)])
-def test_write_skew(level: str, expected: str) -> None:
+def test_write_skew_is_a_cycle_only_at_serializable(level: str, expected: str) -> None:
     history = [one(1, level, reads=[(1, []), (0, [1])], appends=[(0, 1)]),
                one(2, level, reads=[(0, []), (1, [2])], appends=[(1, 2)])]
     assert verdict(history, {0: [1], 1: [2]}) == expected
 
 
 @pytest.mark.parametrize(("level", "expected"), [*zip(LEVELS, ["a cycle", "a cycle", "right"], strict=True)])
-def test_read_skew(level: str, expected: str) -> None:
+def test_read_skew_is_a_cycle_above_read_committed(level: str, expected: str) -> None:
     history = [one(1, appends=[(0, 1), (1, 2)]), one(2, level, reads=[(0, []), (1, [2])])]
     assert verdict(history, {0: [1], 1: [2]}) == expected
 

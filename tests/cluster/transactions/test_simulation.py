@@ -8,14 +8,14 @@ import pytest
 from phantomdb.testing.transactions.simulation import TransactionSimulation
 
 
-def test_seeds() -> None:
+def test_simulated_faults_break_no_promise() -> None:
     outcomes: Counter[str] = Counter()
     for seed in range(8):
         outcomes.update(TransactionSimulation(seed).run().outcomes)
     assert min(outcomes[outcome] for outcome in ("committed", "aborted", "unknown")) > 20
 
 
-def test_seeds_with_splits() -> None:
+def test_simulated_faults_during_splits_break_no_promise() -> None:
     simulations = [TransactionSimulation(seed, has_splits=True) for seed in range(3)]
     for simulation in simulations:
         simulation.run()
@@ -28,7 +28,7 @@ def test_one_seed_is_one_run() -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("first", range(1000, 2000, 100))
-def test_many_seeds(first: int) -> None:
+def test_long_simulations_break_no_promise(first: int) -> None:
     for seed in range(first, first + 100):
         TransactionSimulation(seed).run(15.0)
 

@@ -69,7 +69,7 @@ def answers(seed: int, hidden: Random) -> list[str]:
 
 
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 40))])
-def test_the_same_answers(seed: int) -> None:
+def test_hidden_rows_change_no_answer(seed: int) -> None:
     first = answers(seed, Random(1000 + seed))
     assert first == answers(seed, Random(2000 + seed))
     assert not [text for text in first if text.startswith(("undefined", "syntax", "invalid_parameter"))

@@ -17,7 +17,7 @@ from tests.support.tables.notes import SHARING, ids, state_of, user
     ("GRANT SELECT ON note TO member WITH GRANT OPTION", "0A000"), ("CREATE POLICY own ON note USING (true)", "42710"),
     ("CREATE POLICY p ON note FOR INSERT USING (true)", "42601"), ("CREATE POLICY p ON note USING (id)", "42804"),
     ("DROP POLICY no ON note", "42704"), ("ALTER TABLE note DROP owner", "2BP01"), ("SET ROLE public", "22023")])
-def test_errors(db: Any, text: str, state: str) -> None:
+def test_wrong_statements_have_their_sqlstates(db: Any, text: str, state: str) -> None:
     assert state_of(db, text) == state
 
 

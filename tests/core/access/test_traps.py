@@ -186,7 +186,7 @@ def test_cascades_bypass_policies(db: Any) -> None:
     assert db.sql("SELECT id, parent, (SELECT count(*) FROM share) FROM note").fetchall() == [(2, None, 0)]
 
 
-def test_upserts_and_returning(db: Any) -> None:
+def test_upserts_and_returning_obey_policies(db: Any) -> None:
     ada, upsert = user(db), "INSERT INTO note VALUES (?, 'ada', 'new') ON CONFLICT (id) DO UPDATE SET title = "
     for rest in ("'x'", "note.title::int::text", "'x' WHERE note.title = 'guess'"):
         for _ in range(3):
@@ -221,7 +221,7 @@ def test_a_hidden_column_is_read_nowhere(db: Any, text: str) -> None:
     assert state_of(user(db), text) == "42501"
 
 
-def test_hints_name_nothing(db: Any) -> None:
+def test_hints_name_no_hidden_column(db: Any) -> None:
     assert "secret" in str(error_of(db.sql, "SELECT secre FROM note"))
     assert "secret" not in str(error_of(user(db).sql, "SELECT secre FROM note"))
 
@@ -282,7 +282,7 @@ def test_the_past_takes_a_grant_and_obeys_the_rules_of_today(db: Any) -> None:
     assert state_of(user(db), text, past) == state_of(db.session(role="reader"), text, past) == "42501"
 
 
-def test_figures_are_refused(db: Any) -> None:
+def test_plans_and_statistics_of_hidden_rows_are_refused(db: Any) -> None:
     db.sql("ANALYZE; CREATE VIEW v AS TABLE share")
     reader = db.session(role="reader")
     for session in (user(db), reader):

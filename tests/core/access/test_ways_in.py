@@ -67,7 +67,7 @@ def test_the_protocol_of_postgresql(server: Server) -> None:
             list(copy)
 
 
-def test_connect(server: Server) -> None:
+def test_rules_hold_through_connect(server: Server) -> None:
     with phantomdb.connect(address(server), key=server.keys["admin"]) as db, db.session(
             role="member", claims={"sub": "bob"}) as bob:
         assert ids(db, "SELECT id FROM note WHERE id = ?", 1) == [1]
@@ -90,7 +90,7 @@ def test_a_key_gets_no_role_that_it_is_no_member_of(server: Server, role: str, w
         assert error_of(lambda: db.session(role=wanted).sql("SELECT 1")).code == "insufficient_privilege"
 
 
-def test_aio(server: Server) -> None:
+def test_rules_hold_through_aio(server: Server) -> None:
     async def own() -> Any:
         async with aio.connect(address(server), key=server.keys["admin"]) as db, db.session(
                 role="member", claims={"sub": "bob"}) as bob:

@@ -52,7 +52,7 @@ def test_locks_of_a_transaction_end_with_it(one: SqlSession, two: SqlSession) ->
         assert ask(one, "pg_try_advisory_xact_lock(7, 8)") is True
 
 
-def test_shared_locks(one: SqlSession, two: SqlSession) -> None:
+def test_shared_locks_exclude_only_exclusive_ones(one: SqlSession, two: SqlSession) -> None:
     assert ask(one, "pg_advisory_lock_shared(1)") == "" and ask(two, "pg_try_advisory_lock_shared(1)") is True
     assert ask(one, "pg_try_advisory_lock(1)") is False
     assert ask(two, "pg_advisory_unlock(1)") is False and ask(two, "pg_advisory_unlock_shared(1)") is True
@@ -95,7 +95,7 @@ def test_who_waits_sees_what_the_holder_has_done(one: SqlSession, two: SqlSessio
     assert done == [0, 1, 2, 3, 4]
 
 
-def test_waits_end(one: SqlSession, two: SqlSession) -> None:
+def test_a_wait_ends_by_timeout_or_deadlock(one: SqlSession, two: SqlSession) -> None:
     ask(one, "pg_advisory_lock(1)")
     ask(two, "pg_advisory_lock(2)")
     two.execute("SET lock_timeout = '20ms'")

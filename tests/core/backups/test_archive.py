@@ -218,7 +218,7 @@ def test_damage_is_passed_by_or_named(db: phantomdb.Database, place: Folder, tmp
         restore(place, tmp_path / "new")
 
 
-def test_nothing_is_overwritten(db: phantomdb.Database) -> None:
+def test_restore_refuses_to_overwrite_a_database(db: phantomdb.Database) -> None:
     with pytest.raises(FileAlreadyExists):
         restore(Folder(str(SAMPLE)), db.path)
 

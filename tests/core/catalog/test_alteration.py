@@ -86,7 +86,7 @@ def test_drop_a_sequence_in_use() -> None:
 
 # -------------------------------------------------------------------- alter table
 
-def test_add_column() -> None:
+def test_a_column_is_added_with_the_work_that_it_needs() -> None:
     catalog, table = make(fresh(), "t", PRIMARY)
     change = alter.add_column(catalog, table.id, ColumnDefinition("d", TEXT, default=uses()), "x")
     after = change.catalog.table(table.id)
@@ -110,14 +110,14 @@ def test_add_column() -> None:
             alter.add_column(catalog, table.id, definition)
 
 
-def test_dropped_columns_count() -> None:
+def test_dropped_columns_count_towards_the_limit() -> None:
     catalog, table = make(fresh(), "t", PRIMARY, of=columns(*("a", *(f"c{number}" for number in range(1599)))))
     catalog = alter.drop_column(catalog, table.id, "c5").catalog
     with pytest.raises(errors.ProgramLimitExceeded, match="dropped ones included"):
         alter.add_column(catalog, table.id, ColumnDefinition("d", INT))
 
 
-def test_drop_column() -> None:
+def test_a_dropped_column_takes_its_constraints_along() -> None:
     catalog, table = make(fresh(), "t", PRIMARY, KeyDefinition(("b", "c")), CheckDefinition(uses(2, 3)),
                           CheckDefinition(uses(3)), ForeignKeyDefinition(("b",), key.SELF))
     for definition in (IndexDefinition((IndexColumn(3),), "with_b", predicate=uses(2)),
@@ -180,7 +180,7 @@ def test_drop_a_column_with_its_sequence() -> None:
     assert len(alter.drop_column(catalog, table.id, "b").catalog.sequences(PUBLIC_ID)) == 1
 
 
-def test_alter_column() -> None:
+def test_defaults_and_not_null_are_altered() -> None:
     catalog, table = make(fresh(), "t", PRIMARY, of=(
         *columns("a", "b"), ColumnDefinition("g", INT, generated=uses(1)),
         ColumnDefinition("i", INT, identity="always", sequence=SequenceDefinition()),
@@ -214,7 +214,7 @@ def test_alter_column() -> None:
             attempt()
 
 
-def test_rename() -> None:
+def test_a_rename_changes_only_the_name() -> None:
     catalog, table = make(fresh(), "t", PRIMARY, KeyDefinition(("b",)), CheckDefinition(uses(1), "check"),
                           ForeignKeyDefinition(("c",), key.SELF, name="foreign"))
     catalog = key.create_index(catalog, table.id, IndexDefinition((IndexColumn(3),), "check")).catalog

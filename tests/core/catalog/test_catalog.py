@@ -85,7 +85,7 @@ def table_named(catalog: Catalog, name: str) -> Table:
 
 # -------------------------------------------------------------------- the value
 
-def test_a_new_catalog() -> None:
+def test_a_new_catalog_has_only_the_public_schema() -> None:
     catalog = Catalog()
     assert catalog.version == 0
     assert catalog.databases() == [Database(MAIN_ID, "main")]
@@ -95,7 +95,7 @@ def test_a_new_catalog() -> None:
         catalog.new_id()
 
 
-def test_look_up() -> None:
+def test_objects_are_found_by_name_and_id() -> None:
     catalog = with_table(fresh())
     catalog = create_schema(catalog, MAIN_ID, "other").catalog
     other = catalog.schema(MAIN_ID, "other")
@@ -157,7 +157,7 @@ def test_versions_name_the_content() -> None:
 
 # -------------------------------------------------------------------- in the store
 
-def test_saved_and_loaded(opened: Opener) -> None:
+def test_a_loaded_catalog_equals_the_saved_one(opened: Opener) -> None:
     with opened() as db:
         saved = make(db, cache_of(db), "a", "b", "c")
         with db.transaction() as txn:
@@ -388,7 +388,7 @@ def test_what_is_dropped_leaves_nothing(db: phantomdb.Database) -> None:
     assert keys.multi_get(owned) == [None] * 5
 
 
-def test_statistics(db: phantomdb.Database) -> None:
+def test_statistics_are_stored_without_a_new_version(db: phantomdb.Database) -> None:
     cache = cache_of(db)
     catalog = make(db, cache, "a")
     table = table_named(catalog, "a").id
@@ -404,7 +404,7 @@ def test_statistics(db: phantomdb.Database) -> None:
 
 # -------------------------------------------------------------------- damage, threads
 
-def test_damage(db: phantomdb.Database) -> None:
+def test_a_damaged_catalog_is_refused(db: phantomdb.Database) -> None:
     catalog = make(db, cache_of(db), "a", "b")
     keys = KeySpace(db.store.engine, CATALOG_PREFIX)
     a, b = (table_named(catalog, name).id for name in "ab")
@@ -424,7 +424,7 @@ def test_damage(db: phantomdb.Database) -> None:
         load(snapshot, catalog.new_id)
 
 
-def test_threads(db: phantomdb.Database) -> None:
+def test_concurrent_readers_see_only_whole_changes(db: phantomdb.Database) -> None:
     """Each adds tables of its own, all retry; each reader sees whole changes only: tables come in pairs."""
     cache = cache_of(db)
     errors: list[BaseException] = []

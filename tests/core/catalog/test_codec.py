@@ -52,7 +52,7 @@ def same(a: object, b: object) -> bool:
 
 @pytest.mark.parametrize("value", [*VALUES, -(10 ** 5000), (), (1, ("t",)), {3: 4}],
                          ids=lambda value: type(value).__name__)
-def test_values(value: object) -> None:
+def test_a_decoded_value_equals_the_encoded_one(value: object) -> None:
     assert same(decode(encode(value), object), value)
 
 
@@ -82,13 +82,13 @@ def example(hint: Any, depth: int) -> Any:
 
 
 @pytest.mark.parametrize("kind", CLASSES, ids=lambda kind: kind.__name__)
-def test_each_class(kind: type) -> None:
+def test_each_class_is_decoded_as_it_was_encoded(kind: type) -> None:
     for depth in (0, 1, 3):
         made = example(kind, depth)
         assert same(decode(encode(made), kind), made)
 
 
-def test_there_are_classes() -> None:
+def test_the_list_of_classes_is_not_empty() -> None:
     assert {objects.Table, plan.Window, values.Type} <= set(CLASSES)
 
 
@@ -103,7 +103,7 @@ expressions = st.recursive(
 
 @settings(max_examples=50, deadline=None)
 @given(expressions)
-def test_expressions(expression: plan.Expression) -> None:
+def test_expressions_are_decoded_as_they_were_encoded(expression: plan.Expression) -> None:
     data = encode(StoredExpression("text", expression))
     assert same(decode(data, StoredExpression).bound, expression)
 
@@ -150,7 +150,7 @@ INT_PACKED = ["Type", {"kind": ["Kind", 2], "bits": 32}]
     packed("IndexColumn", {"path": ["t", 1, None]}), packed("IndexColumn", {"path": ["l", 1]}),
     packed("TableStatistics", {"table": 1, "row_count": 1, "bytes": 1, "columns": {1: 5}}),
 ], ids=lambda data: repr(data)[:50])
-def test_what_is_refused(data: bytes) -> None:
+def test_malformed_bytes_raise_corruption(data: bytes) -> None:
     with pytest.raises(CorruptionError) as caught:
         decode(data, object)
     assert caught.value.code == "corruption"
@@ -219,7 +219,7 @@ def nested(depth: int) -> plan.Expression:
     return expression
 
 
-def test_depth() -> None:
+def test_too_deep_nesting_is_refused() -> None:
     deep = nested(codec.MAX_DEPTH // 2 - 2)
     assert decode(encode(deep), plan.Call) == deep
     for depth in (codec.MAX_DEPTH // 2 + 1, 5000):

@@ -54,7 +54,7 @@ from tests.support.tables.catalogs import PRIMARY, columns, find, fresh, make, u
 
 # -------------------------------------------------------------------- tables
 
-def test_create_table() -> None:
+def test_create_table_numbers_columns_and_makes_indexes() -> None:
     catalog, item = make(fresh(), "item", KeyDefinition(("b", "a"), is_primary=True), KeyDefinition(("c",)),
                          CheckDefinition(uses(3)))
     assert [column.id for column in item.columns] == [1, 2, 3]
@@ -155,7 +155,7 @@ def test_tables_that_cannot_be(definition: TableDefinition, error: type[errors.Q
         define.create_table(catalog, PUBLIC_ID, definition)
 
 
-def test_limits_are_reached() -> None:
+def test_a_table_may_be_as_large_as_the_limits() -> None:
     of = columns(*(f"c{number}" for number in range(1600)))
     wide = KeyDefinition(tuple(f"c{number}" for number in range(32)), is_primary=True)
     _, table = make(fresh(), "x" * 63, wide, of=of)
@@ -173,7 +173,7 @@ def test_a_schema_that_is_not_there() -> None:
         define.create_table(fresh(), 77, TableDefinition("t", ()))
 
 
-def test_collections() -> None:
+def test_a_collection_has_a_key_and_a_validator() -> None:
     change = define.create_table(fresh(), PUBLIC_ID, define.collection("people", '{"type": "object"}'))
     people = change.catalog.table(change.created)
     assert people.is_flexible and people.columns[0].type == ANY and people.primary_key == (1,)
@@ -300,7 +300,7 @@ def test_a_primary_key_added_and_dropped() -> None:
         key.drop_constraint(change.catalog, before.id, "")
 
 
-def test_drop_constraints() -> None:
+def test_a_constraint_is_dropped_unless_others_need_it() -> None:
     catalog, target = make(fresh(), "target", PRIMARY, KeyDefinition(("b",)), CheckDefinition(uses(1), "check"))
     catalog, user = make(catalog, "user", ForeignKeyDefinition(("a",), target.id),
                          ForeignKeyDefinition(("b",), target.id, ("b",), "to_b"))
@@ -322,7 +322,7 @@ def test_drop_constraints() -> None:
     assert key.drop_constraint(twice, target.id, "target_b_key").catalog.table(user.id) == user
 
 
-def test_indexes() -> None:
+def test_indexes_are_created_and_dropped_with_their_work() -> None:
     catalog, item = make(fresh(), "item", PRIMARY, KeyDefinition(("b",)),
                          of=columns("a", "b", doc=JSON, at=TIMESTAMPTZ, text=TEXT))
     with pytest.raises(errors.DependentObjects, match="requires it"):
@@ -371,7 +371,7 @@ def test_a_unique_index_that_a_foreign_key_needs() -> None:
 
 # -------------------------------------------------------------------- views, sequences, schemas, databases
 
-def test_views() -> None:
+def test_a_view_records_what_it_depends_on() -> None:
     catalog, table = make(fresh(), "t")
     change = view_of(catalog, "v", (table.id, (1, 2)))
     view = change.catalog.view(change.created)
@@ -409,7 +409,7 @@ def test_views() -> None:
     ({}, (1, 1, 1, (1 << 31) - 1)), ({"increment": -2}, (-1, -2, -(1 << 31), -1)),
     ({"start": 5}, (5, 1, 1, (1 << 31) - 1)),
     ({"minimum": 0, "maximum": 9}, (0, 1, 0, 9))])
-def test_sequences_of_columns(given: dict[str, Any], expected: tuple[int, ...]) -> None:
+def test_an_identity_column_owns_its_sequence(given: dict[str, Any], expected: tuple[int, ...]) -> None:
     column = ColumnDefinition("id", INT, identity="always", sequence=SequenceDefinition(**given))
     catalog, table = make(fresh(), "t", of=(column,))
     made = table.columns[0]
@@ -439,7 +439,7 @@ def test_an_altered_sequence_keeps_to_the_type_of_its_column() -> None:
     assert altered == replace(sequence, increment=5) and altered.maximum == (1 << 15) - 1
 
 
-def test_sequences() -> None:
+def test_sequences_are_created_altered_and_dropped() -> None:
     change = define.create_sequence(fresh(), PUBLIC_ID, SequenceDefinition("s"))
     assert change.catalog.sequence(change.created) == Sequence(change.created, PUBLIC_ID, "s")
     altered = define.alter_sequence(change.catalog, change.created, SequenceDefinition(increment=5, is_cyclic=True))
@@ -447,7 +447,7 @@ def test_sequences() -> None:
     assert drop_relations(altered, [change.created], cascade=False).catalog.sequences(PUBLIC_ID) == []
 
 
-def test_schemas_and_databases() -> None:
+def test_dropping_a_schema_or_database_drops_its_contents() -> None:
     catalog = define.create_schema(fresh(), MAIN_ID, "s").catalog
     schema = catalog.schema(MAIN_ID, "s")
     assert schema is not None

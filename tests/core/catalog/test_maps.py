@@ -12,7 +12,7 @@ keys = st.integers(0, 3).map(lambda place: place * 7) | st.integers(0, 9).map(la
 
 @settings(deadline=None)
 @given(st.dictionaries(keys, st.integers()), st.lists(st.tuples(st.sets(keys), st.dictionaries(keys, st.integers()))))
-def test_against_a_dict(first: dict[int, int], changes: list[tuple[set[int], dict[int, int]]]) -> None:
+def test_any_history_equals_a_dict(first: dict[int, int], changes: list[tuple[set[int], dict[int, int]]]) -> None:
     model, made = dict(first), PersistentMap(first.items())
     for removed, added in changes:
         before, old = made, dict(model)
@@ -28,7 +28,7 @@ def test_against_a_dict(first: dict[int, int], changes: list[tuple[set[int], dic
         assert (key in made) is (key in model)
 
 
-def test_a_copy_shares() -> None:
+def test_a_copy_shares_its_unchanged_buckets() -> None:
     before = PersistentMap((number, object()) for number in range(10_000))
     after = before.changed((), ((5, object()),))
     assert sum(ours is not theirs for ours, theirs in zip(before._buckets, after._buckets, strict=True)) == 1

@@ -39,7 +39,7 @@ def found(sql: SqlSession, name: str) -> set[tuple[str, str, str, bool, bool]]:
              item.is_unique) for item in relations(catalog, table)}
 
 
-def test_both_ways(sql: SqlSession) -> None:
+def test_references_are_found_from_both_ends(sql: SqlSession) -> None:
     home = ("home", "people.address.zip", "town.zip", False, True)
     friend = ("people_friend_fkey", "people.friend", "people._id", False, True)
     person = ("visit_person_fkey", "visit.person", "people._id", False, True)
@@ -76,7 +76,7 @@ def test_tables_written_before_there_were_references(sql: SqlSession) -> None:
     ("ALTER TABLE people ADD CONSTRAINT home FOREIGN KEY (x) REFERENCES town NOT ENFORCED", "42710"),
     ("ALTER TABLE people ADD FOREIGN KEY (x) REFERENCES town ON DELETE CASCADE NOT ENFORCED", "42601"),
 ])
-def test_what_is_refused(sql: SqlSession, text: str, sqlstate: str) -> None:
+def test_wrong_references_have_their_sqlstates(sql: SqlSession, text: str, sqlstate: str) -> None:
     with pytest.raises(QueryError) as caught:
         sql.execute(text)
     assert caught.value.sqlstate == sqlstate

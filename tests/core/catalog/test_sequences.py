@@ -42,7 +42,7 @@ def test_values_follow_each_other(db: phantomdb.Database) -> None:
     assert take(store, down, 50) == list(range(-1, -150, -3))
 
 
-def test_the_ends(db: phantomdb.Database) -> None:
+def test_a_sequence_stops_or_cycles_at_its_ends(db: phantomdb.Database) -> None:
     store = counters(db)
     small = Sequence(7, 2, "small", start=2, minimum=1, maximum=4)
     assert take(store, small, 3) == [2, 3, 4]
@@ -62,7 +62,7 @@ def test_the_ends(db: phantomdb.Database) -> None:
         store.next(last)
 
 
-def test_set_and_current(db: phantomdb.Database) -> None:
+def test_a_set_value_decides_the_next_one(db: phantomdb.Database) -> None:
     store = counters(db)
     assert store.current(PLAIN) == (1, False)
     assert store.next(PLAIN) == 1
@@ -94,14 +94,14 @@ def test_a_dropped_sequence_does_not_begin_again(db: phantomdb.Database) -> None
         store.next(PLAIN)
 
 
-def test_a_damaged_counter(db: phantomdb.Database) -> None:
+def test_a_damaged_counter_raises_corruption(db: phantomdb.Database) -> None:
     for bad in (b"", b"\xc1", b"\x92\xa1a\xc3", b"\x05"):
         KeySpace(db.store.engine, CATALOG_PREFIX).put(counter_key(7), bad)
         with pytest.raises(CorruptionError, match="sequence 7"):
             counters(db).next(PLAIN)
 
 
-def test_row_ids(db: phantomdb.Database) -> None:
+def test_row_ids_come_in_disjoint_ranges(db: phantomdb.Database) -> None:
     store = counters(db)
     assert store.next_row_ids(30) == range(1, 2)
     assert store.next_row_ids(30, 10) == range(2, 12)

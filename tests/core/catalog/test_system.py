@@ -89,7 +89,7 @@ def test_every_table_gives_values_of_its_types(sql: Sql) -> None:
                 assert value is None or type(value) is classes[type_.kind], (name, column, value)
 
 
-def test_find() -> None:
+def test_a_system_table_is_found_only_in_its_schema() -> None:
     assert system.find("", "pg_class") is system.find("pg_catalog", "pg_class") is not None
     assert system.find("information_schema", "pg_class") is None
     assert system.find("pg_catalog", "tables") is None
@@ -136,7 +136,7 @@ def test_information_schema_tables_and_columns(sql: Sql) -> None:
     assert [row["column_name"] for row in rows(sql, "information_schema.columns", table_name="v")] == ["id", "name"]
 
 
-def test_information_schema_constraints(sql: Sql) -> None:
+def test_information_schema_lists_constraints(sql: Sql) -> None:
     kinds = {row["constraint_name"]: row["constraint_type"] for row in rows(sql, "information_schema.table_constraints")
              if "not_null" not in row["constraint_name"]}
     assert kinds == {"customer_pkey": "PRIMARY KEY", "customer_code_key": "UNIQUE", "item_pkey": "PRIMARY KEY",
@@ -177,7 +177,7 @@ def test_pg_class_and_attributes(sql: Sql) -> None:
     assert defaults == {2: "1.50", 4: "(id * 2)", 5: "nextval('item_n_seq'::regclass)"}
 
 
-def test_pg_index(sql: Sql) -> None:
+def test_pg_index_describes_each_index(sql: Sql) -> None:
     (odd_class,) = rows(sql, "pg_class", relname="Odd Name")
     (odd,) = rows(sql, "pg_index", indexrelid=odd_class["oid"])
     assert (odd["indkey"], odd["indoption"], odd["indisunique"], odd["indpred"]) == ([0, 0, 6], [3, 0, 2], True,
@@ -187,7 +187,7 @@ def test_pg_index(sql: Sql) -> None:
     assert primary["indkey"] == [3, 1] and primary["indisvalid"]
 
 
-def test_pg_constraint(sql: Sql) -> None:
+def test_pg_constraint_describes_each_constraint(sql: Sql) -> None:
     (foreign,) = rows(sql, "pg_constraint", contype="f")
     customer = oid(sql.table("customer", "s").id)
     assert (foreign["confrelid"], foreign["conkey"], foreign["confkey"], foreign["confdeltype"],
@@ -234,7 +234,7 @@ def test_types_have_postgresqls_names(type_: Any) -> None:
     assert format_type(type_oid(type_), type_modifier(type_)) == (str(type_) if type_ is not ANY else '"any"')
 
 
-def test_type_names() -> None:
+def test_type_names_and_oids_convert_both_ways() -> None:
     assert (oid_of_name("int4"), oid_of_name("double precision"), oid_of_name("text[]"), oid_of_name("nix")) == (
         23, 701, 1009, None)
     assert (format_type(None, None), format_type(0, -1), format_type(999_999, -1)) == (None, "-", "???")
@@ -242,7 +242,7 @@ def test_type_names() -> None:
 
 # -------------------------------------------------------------------- functions
 
-def test_definitions_as_text(sql: Sql) -> None:
+def test_definitions_are_shown_as_sql(sql: Sql) -> None:
     (odd,) = rows(sql, "pg_class", relname="Odd Name")
     assert call(sql, "pg_get_indexdef", odd["oid"], 1, True) == "lower(name)"
     assert call(sql, "pg_get_indexdef", odd["oid"], 0, True).startswith("CREATE UNIQUE INDEX")
@@ -259,7 +259,7 @@ def test_definitions_as_text(sql: Sql) -> None:
     assert call(sql, "pg_get_expr", "a + 1", 5) == "a + 1"
 
 
-def test_names_and_ids(sql: Sql) -> None:
+def test_regclass_converts_names_and_ids(sql: Sql) -> None:
     item, customer = oid(sql.table("item").id), oid(sql.table("customer", "s").id)
     assert call(sql, "regclass", "item") == call(sql, "to_regclass", "public.item") == item
     assert call(sql, "regclass", customer) == "s.customer"
@@ -290,7 +290,7 @@ def test_comments_sequences_and_visibility(sql: Sql) -> None:
     assert call(sql, "pg_table_is_visible", item) is False
 
 
-def test_rights(sql: Sql) -> None:
+def test_privilege_functions_answer_or_refuse(sql: Sql) -> None:
     assert call(sql, "has_table_privilege", "item", "select") is True
     assert call(sql, "has_table_privilege", "reader", "s.customer", "select") is True
     assert call(sql, "has_schema_privilege", "s", "usage") is True
@@ -314,7 +314,7 @@ def test_sequences_by_id_and_by_name() -> None:
     assert resolve("nextval", [BIGINT]).arguments == (BIGINT,)
 
 
-def test_settings() -> None:
+def test_pg_settings_shows_the_sessions_settings() -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("SET my.own = 'x'")
         found = db.sql("SELECT name, setting FROM pg_settings WHERE name IN ('my.own', 'server_encoding') ORDER BY 1")

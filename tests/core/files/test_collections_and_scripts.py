@@ -61,7 +61,7 @@ def test_a_collection_as_a_table(db: Any, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("data", [(DUMP % "UTF8").encode("utf-16"), (DUMP % "LATIN2").encode("latin2"),
                                   gzip.compress((DUMP % "UTF8").encode())], ids=["utf-16", "latin2", "gzip"])
-def test_an_included_dump(tmp_path: Path, data: bytes) -> None:
+def test_an_included_dump_is_read_in_its_encoding(tmp_path: Path, data: bytes) -> None:
     (tmp_path / "dump").write_bytes(data)
     with phantomdb.open(":memory:") as db:
         shell = Shell(db, io.StringIO(), errors := io.StringIO(), data=io.BytesIO())
@@ -70,7 +70,7 @@ def test_an_included_dump(tmp_path: Path, data: bytes) -> None:
 
 
 @pytest.mark.parametrize(("encoding", "words"), [("utf-16", "größe"), ("cp1252", "not UTF-8")])
-def test_a_piped_script(encoding: str, words: str) -> None:
+def test_a_piped_script_is_decoded_or_refused(encoding: str, words: str) -> None:
     done = subprocess.run([sys.executable, "-m", "phantomdb.cli", "shell", ":memory:"], check=False,
                           input="SELECT 'größe';\r\n".encode(encoding), capture_output=True)
     assert words in (done.stdout + done.stderr).decode()

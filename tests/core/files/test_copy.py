@@ -49,14 +49,14 @@ def rows(database: phantomdb.Database, table: str = "t") -> list[Any]:
 
 # -------------------------------------------------------------------- text
 
-def test_text(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_copy_reads_the_text_format(database: phantomdb.Database, tmp_path: Path) -> None:
     path = write(tmp_path, "1\tone\t1.5\n2\t\\N\t-2\n3\t\t\\N\n")
     result = database.sql(f"COPY t FROM '{path}'")
     assert (result.tag, result.row_count) == ("COPY", 3)
     assert rows(database) == [(1, "one", Decimal("1.50")), (2, None, Decimal("-2.00")), (3, "", None)]
 
 
-def test_text_with_escapes(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_copy_reads_escapes_of_the_text_format(database: phantomdb.Database, tmp_path: Path) -> None:
     path = write(tmp_path, "1|a\\|b\\n\\t\\\\|1\r\n2|\\x41\\102\\q|2\r\n3|\\\\N|3\n\\.\nnot read")
     database.sql(f"COPY t FROM '{path}' DELIMITER '|'")
     assert [row[1] for row in rows(database)] == ["a|b\n\t\\", "ABq", "\\N"]
@@ -129,7 +129,7 @@ def test_open_files_as_parameters(database: phantomdb.Database, tmp_path: Path) 
     assert target.getvalue() == b"7\n"
 
 
-def test_columns_and_defaults(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_columns_that_are_not_listed_get_their_defaults(database: phantomdb.Database, tmp_path: Path) -> None:
     database.sql("CREATE TABLE d (a int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, b text DEFAULT 'none', "
                  "c int GENERATED ALWAYS AS (e * 2) STORED, e int CHECK (e > 0))")
     database.sql(f"COPY d (e) FROM '{write(tmp_path, '1' + chr(10) + '2' + chr(10))}'")
@@ -144,7 +144,8 @@ def test_columns_and_defaults(database: phantomdb.Database, tmp_path: Path) -> N
         database.sql(f"COPY d (e, e) FROM '{write(tmp_path, '1' + chr(9) + '1')}'")
 
 
-def test_blocks(database: phantomdb.Database, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lines_are_read_whole_across_blocks(database: phantomdb.Database, tmp_path: Path,
+                                            monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(files, "BLOCK_BYTES", 64)
     lines = [f"{number}\t{'x' * (number % 90)}{chr(92) * 2 if number % 7 == 0 else ''}\t1" for number in range(200)]
     path = write(tmp_path, "\n".join(lines))                 # no line break at the end
@@ -156,7 +157,7 @@ def test_blocks(database: phantomdb.Database, tmp_path: Path, monkeypatch: pytes
         database.sql(f"COPY t FROM '{write(tmp_path, chr(10).join(lines))}'")
 
 
-def test_options_of_text(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_options_of_the_text_format_are_obeyed(database: phantomdb.Database, tmp_path: Path) -> None:
     path = write(tmp_path, "a;b;c\n1;nil;2\n".encode("latin-1") + "2;ä;3\n".encode("latin-1"))
     database.sql(f"COPY t FROM '{path}' WITH (FORMAT text, DELIMITER ';', NULL 'nil', HEADER match, ENCODING 'latin1')")
     assert [row[1] for row in rows(database)] == [None, "ä"]
@@ -167,7 +168,7 @@ def test_options_of_text(database: phantomdb.Database, tmp_path: Path) -> None:
 
 # -------------------------------------------------------------------- CSV
 
-def test_csv(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_copy_reads_csv_with_its_options(database: phantomdb.Database, tmp_path: Path) -> None:
     path = write(tmp_path, 'a,b,c\n1,"x, ""y""\nz",1.5\n2,,\n3,"",3\n')
     for options in ("(FORMAT csv, HEADER)", "WITH CSV HEADER", "CSV HEADER DELIMITER AS ',' QUOTE '\"'",
                     "(FORMAT 'csv', HEADER MATCH)"):
@@ -188,8 +189,8 @@ def test_csv(database: phantomdb.Database, tmp_path: Path) -> None:
     (b"1,\xff,1\n", e.CharacterNotInRepertoire, "line 1"),
     ('1,a,1\n2,"b,1\n3,c,1\n', e.BadFileFormat, "line 2: a quoted"),
 ])
-def test_bad_csv(database: phantomdb.Database, tmp_path: Path, text: str | bytes, kind: type[Exception], message: str
-                 ) -> None:
+def test_bad_csv_is_refused_with_its_line(database: phantomdb.Database, tmp_path: Path, text: str | bytes,
+                                          kind: type[Exception], message: str) -> None:
     with pytest.raises(kind, match=message):
         database.sql(f"COPY t FROM '{write(tmp_path, text)}' CSV")
     assert rows(database) == []
@@ -197,7 +198,7 @@ def test_bad_csv(database: phantomdb.Database, tmp_path: Path, text: str | bytes
 
 # -------------------------------------------------------------------- JSON lines, Parquet
 
-def test_json_lines(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_copy_reads_json_lines(database: phantomdb.Database, tmp_path: Path) -> None:
     database.sql("CREATE TABLE j (a bigint, d jsonb, n numeric, u uuid, m timestamptz, l int[])")
     path = write(tmp_path, '{"a": 9007199254740993, "d": {"x": [1, null]}, "n": 1.000000000000000000001, "l": [1, 2]}\n'
                            '\n{"u": "00000000-0000-0000-0000-000000000001", "m": "2024-01-01 00:00+01", "n": "5", '
@@ -229,7 +230,7 @@ def test_parquet_goes_by_name(database: phantomdb.Database, tmp_path: Path) -> N
 
 # -------------------------------------------------------------------- out, and both ways
 
-def test_out(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_copy_to_writes_each_format(database: phantomdb.Database, tmp_path: Path) -> None:
     database.sql("INSERT INTO t VALUES (1, 'a|b\\c' || chr(10), 1.5), (2, NULL, NULL), (3, '', 0)")
     path = str(tmp_path / "out")
     assert database.sql(f"COPY t TO '{path}' (DELIMITER '|', HEADER)").row_count == 3
@@ -306,7 +307,7 @@ def test_what_goes_out_comes_in_again(database: phantomdb.Database, tmp_path: Pa
     ("COPY t (z) TO 'x'", e.UndefinedColumn),
     ("COPY t FROM '/nowhere/at all'", FileMissing), ("COPY (DELETE FROM t) TO '/tmp/x'", e.FeatureNotSupported),
 ])
-def test_errors(database: phantomdb.Database, text: str, kind: type[Exception]) -> None:
+def test_wrong_copy_statements_are_refused(database: phantomdb.Database, text: str, kind: type[Exception]) -> None:
     with pytest.raises(kind):
         database.sql(text)
 
@@ -339,7 +340,8 @@ def test_load_takes_arrow_and_frames(database: phantomdb.Database) -> None:
     ({"a": pa.array([[(1, 2)]], pa.map_(pa.int32(), pa.int32()))},
      None, e.FeatureNotSupported),
 ])
-def test_load_refuses(database: phantomdb.Database, data: Any, columns: Any, kind: type[Exception]) -> None:
+def test_load_refuses_data_that_does_not_fit(database: phantomdb.Database, data: Any, columns: Any,
+                                             kind: type[Exception]) -> None:
     with pytest.raises(kind):
         database.load("t", pa.table(data), columns)
     with pytest.raises(e.UndefinedTable):
@@ -348,7 +350,7 @@ def test_load_refuses(database: phantomdb.Database, data: Any, columns: Any, kin
         database.load("t", [1])
 
 
-def test_types_of_arrow(database: phantomdb.Database) -> None:
+def test_load_converts_the_types_of_arrow(database: phantomdb.Database) -> None:
     day, moment = datetime.date(2024, 2, 29), datetime.datetime(2024, 2, 29, 1, 2, 3, 4)
     database.sql("CREATE TABLE k (a int, s varchar(3), p char(3), d date, m timestamp, z timestamptz, w time, y bytea, "
                  "j jsonb, l text[], n numeric, r real)")
@@ -385,7 +387,7 @@ def numbers(count: int, **more: Any) -> pa.Table:
 
 
 @pytest.mark.usefixtures("large")
-def test_a_large_load(database: phantomdb.Database) -> None:
+def test_a_large_load_is_ingested_with_its_constraints(database: phantomdb.Database) -> None:
     database.sql("CREATE INDEX by_b ON t (b); CREATE UNIQUE INDEX by_c ON t (c)")
     before = database.stats()["commits"]
     table = numbers(1000, b=[f"b{number % 10}" for number in range(1000)],

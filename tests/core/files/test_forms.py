@@ -71,7 +71,7 @@ def archive(data: bytes) -> bytes:
     ("data.csv.bz2", bz2.compress(TABLE.encode())), ("data.csv.xz", lzma.compress(TABLE.encode())),
     ("data.csv.zst", pa.compress(TABLE.encode(), "zstd", asbytes=True)), ("data.zip", archive(TABLE.encode())),
 ])
-def test_the_same_table(tmp_path: Path, name: str, data: bytes) -> None:
+def test_each_form_of_a_file_gives_the_same_table(tmp_path: Path, name: str, data: bytes) -> None:
     found = read(tmp_path, data, name)
     assert (found.names, found.rows, found.types) == (
         ["id", "name", "score"], ROWS, ["integer", "text", "double precision"])
@@ -129,13 +129,13 @@ def test_what_was_guessed_is_said(tmp_path: Path) -> None:
     ("10.4.12 10.4.13", "text", "10.4.12"),
     ("2024-01-01 2024-01-01T10:00", "timestamp without time zone", "2024-01-01"),
 ])
-def test_spellings(tmp_path: Path, texts: str, type_: str, plain: str) -> None:
+def test_each_spelling_of_a_value_gets_its_type(tmp_path: Path, texts: str, type_: str, plain: str) -> None:
     values = texts.replace("'", '"').split()
     found = read(tmp_path, "id,v\n" + "".join(f"{number},{text}\n" for number, text in enumerate(values)))
     assert (found.types[1], found.rows[0][1]) == (type_, plain)
 
 
-def test_columns_decide_together(tmp_path: Path) -> None:
+def test_all_cells_of_a_column_decide_its_spelling(tmp_path: Path) -> None:
     found = read(tmp_path, "pieces;weight;from;to\n1.500;0,25;01/02/2024;31/12/2024\n2.750;1,5;03/02/2024;01/01/2024\n")
     assert found.rows == [("1500", "0.25", "2024-02-01", "2024-12-31"), ("2750", "1.5", "2024-02-03", "2024-01-01")]
     assert '"1.500" is read with a decimal comma (--decimal . says otherwise)' in found.notes
@@ -165,7 +165,7 @@ def test_words_for_no_value(tmp_path: Path, word: str) -> None:
     assert read(tmp_path, '[{"a": "x"}, {"a": "y"}]', "data.json", null="x").rows == [(None,), ("y",)]
 
 
-def test_backslashes(tmp_path: Path) -> None:
+def test_backslashes_escape_only_where_the_file_needs_it(tmp_path: Path) -> None:
     found = read(tmp_path, 'id,text\n1,"He said \\"hi\\", then left"\n2,"C:\\\\"\n3,\\N\n')
     assert found.rows == [("1", 'He said "hi", then left'), ("2", "C:\\"), ("3", None)]
     assert read(tmp_path, 'id,text\n1,"C:\\dir\\"\n2,"a"\n').rows == [("1", "C:\\dir\\"), ("2", "a")]
@@ -173,7 +173,7 @@ def test_backslashes(tmp_path: Path) -> None:
 
 # ---------------------------------------------------------------- names
 
-def test_names(tmp_path: Path) -> None:
+def test_column_names_are_made_unique(tmp_path: Path) -> None:
     long = "x" * 80
     assert names_of_columns(["ID", "id", "", " a  b ", long, long]) == [
         "id", "id_1", "column3", "a b", "x" * 63, "x" * 59 + "_1"]
@@ -199,7 +199,7 @@ def test_names(tmp_path: Path) -> None:
     '\ufeff[{"id": 1, "d": "05.03.2024"}, {"id": 2}]', '{"id": 1, "d": "2024-03-05"}\r{"id": 2}\r',
     '[{"id": 1, "d": "2024-03-05"}, {"id": 2, "d": NaN}]', '{"id": 1, "d": "2024-03-05"}\n{"id": 2, "d": NaN}\n',
 ])
-def test_json(tmp_path: Path, data: str) -> None:
+def test_each_layout_of_json_gives_the_same_rows(tmp_path: Path, data: str) -> None:
     found = read(tmp_path, data, "data.json")
     assert (found.names, found.types, found.rows) == (
         ["id", "d"], ["integer", "date"], [(1, "2024-03-05"), (2, None)])
@@ -274,7 +274,7 @@ def test_an_index_of_pandas(tmp_path: Path) -> None:
         assert db.sql("SELECT id, name FROM item").fetchall() == [(1, "a"), (2, "b")] * 2
 
 
-def test_workbooks_of_programs(tmp_path: Path) -> None:
+def test_formulas_without_results_are_reported(tmp_path: Path) -> None:
     with xlsxwriter.Workbook(tmp_path / "x.xlsx") as book:
         sheet = book.add_worksheet()
         sheet.write_row(0, 0, ["took", "sum"])
@@ -316,7 +316,7 @@ def test_damaged_text_names_the_line(tmp_path: Path) -> None:
 
 # ---------------------------------------------------------------- into tables that are there
 
-def test_load_and_copy(tmp_path: Path) -> None:
+def test_load_and_copy_take_the_same_options(tmp_path: Path) -> None:
     path = tmp_path / "sale.csv"
     path.write_text("Day;Price\n01/02/2024;1,5\n02/02/2024;NA\n", encoding="utf-8")
     rows = [(datetime.date(2024, 2, 1), 1.5), (datetime.date(2024, 2, 2), None)]

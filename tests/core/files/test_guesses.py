@@ -40,7 +40,8 @@ def test_addresses_do_not_decide_the_decimal_mark_and_fill_no_column_of_numbers(
 @pytest.mark.parametrize(("cells", "numbers", "is_told"), [
     (["1,234,567", "12"], [1234567, 12], True), (["1.200.000.000"], [1200000000], True), (["1,2", "5"], [1.2, 5], True),
     (["1,234.50", "12"], [1234.5, 12], False), (["+5", "-3"], [5, -3], False), (["+1.25", "+3"], [1.25, 3], False)])
-def test_numbers_with_marks(load: Any, cells: list[str], numbers: list[float], is_told: bool) -> None:
+def test_numbers_with_separators_are_read_and_reported(load: Any, cells: list[str], numbers: list[float],
+                                                       is_told: bool) -> None:
     assert [cell for _, cell in load(column(*cells))] == numbers
     assert ("is read as the number" in load.notes) == is_told
 
@@ -115,7 +116,7 @@ def test_escape_and_force_of_copy(load: Any) -> None:
 @pytest.mark.parametrize("depth", [600, 5000])
 @pytest.mark.parametrize(("name", "frame"), [("a.jsonl", '{"a": %s}'), ("a.json", '[{"a": %s}]'),
                                              ("a.json", '{\n"_id": {"$numberLong": "1"}, "a": %s}')])
-def test_deep_json(load: Any, name: str, frame: str, depth: int) -> None:
+def test_too_deep_json_is_refused(load: Any, name: str, frame: str, depth: int) -> None:
     with pytest.raises((LimitExceeded, QueryError), match="deep|nest"):
         load(frame % ("[" * depth + "]" * depth), name)
 
@@ -136,7 +137,7 @@ MOMENT, ONE = datetime.datetime(2024, 1, 1, 10), UUID(int=1)
     (pa.array([[(1, "a")]], pa.map_(pa.int32(), pa.string())), {"1": "a"}),
     (pa.array([{"at": MOMENT}], pa.struct([("at", pa.timestamp("ns"))])), {"at": "2024-01-01T10:00:00"}),
     (pa.RunEndEncodedArray.from_arrays([1], ["a"]), "a")])
-def test_types_of_arrow(load: Any, data: pa.Array, value: Any) -> None:
+def test_arrow_files_load_like_frames(load: Any, data: pa.Array, value: Any) -> None:
     table = pa.concat_tables([pa.table({"v": data}), pa.table({"v": pa.nulls(1, data.type)})])
     load.db.load("frame", table, create=True)
     with pa.ipc.new_file(file := io.BytesIO(), table.schema) as writer:

@@ -49,7 +49,7 @@ def moved(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
         yield db, done.output
 
 
-def test_types_and_defaults(moved: tuple[Any, str]) -> None:
+def test_types_and_defaults_are_carried_over(moved: tuple[Any, str]) -> None:
     db, _ = moved
     assert db.sql("TABLE book").fetchall() == [
         (1, 1, "long title", Decimal("9.5"), True, {"a": 1}, datetime.datetime(2024, 1, 31), "2024-01-31", b"ab")]
@@ -72,7 +72,7 @@ def test_types_and_defaults(moved: tuple[Any, str]) -> None:
     ("author (mail) VALUES ('a@X')", "23505"),
     ("author (best) VALUES (50)", "23503"), ("loan VALUES (98, '2024-01-31')", "23503"),
     ("loose VALUES ('b', 5)", "23503"), ("loan VALUES (1, '2024-01-31'), (1, '2024-01-31')", "23505")])
-def test_constraints(moved: tuple[Any, str], statement: str, sqlstate: str) -> None:
+def test_imported_constraints_are_enforced(moved: tuple[Any, str], statement: str, sqlstate: str) -> None:
     with pytest.raises(QueryError) as raised:
         moved[0].sql(f"INSERT INTO {statement}")
     assert raised.value.sqlstate == sqlstate

@@ -100,7 +100,8 @@ def is_same(a: Any, b: Any) -> bool:
 
 
 @pytest.mark.parametrize(("name", "types", "rows", "expected"), CASES, ids=IDS)
-def test_definition(name: str, types: Sequence[Type], rows: Sequence[tuple[Any, ...]], expected: Any) -> None:
+def test_an_aggregate_gives_the_expected_value(name: str, types: Sequence[Type], rows: Sequence[tuple[Any, ...]],
+                                               expected: Any) -> None:
     state = registry.resolve(name, types).overload.python()
     for row in rows:
         state.add(*row)
@@ -113,7 +114,8 @@ def test_definition(name: str, types: Sequence[Type], rows: Sequence[tuple[Any, 
 
 
 @pytest.mark.parametrize(("name", "types", "rows", "expected"), CASES, ids=IDS)
-def test_of_no_rows(name: str, types: Sequence[Type], rows: Sequence[tuple[Any, ...]], expected: Any) -> None:
+def test_an_aggregate_of_no_rows_is_null_or_zero(name: str, types: Sequence[Type], rows: Sequence[tuple[Any, ...]],
+                                                 expected: Any) -> None:
     assert registry.resolve(name, types).overload.python().result() == (0 if "count" in name else None)
 
 
@@ -153,8 +155,8 @@ def run_in_duckdb(connection: Any, functions: vector_functions.VectorFunctions, 
 
 
 @pytest.mark.parametrize(("name", "types", "rows", "expected"), CASES, ids=IDS)
-def test_in_duckdb(connection: Any, functions: vector_functions.VectorFunctions, name: str, types: Sequence[Type],
-                   rows: Sequence[tuple[Any, ...]], expected: Any) -> None:
+def test_duckdb_gives_the_same_aggregate(connection: Any, functions: vector_functions.VectorFunctions, name: str,
+                                         types: Sequence[Type], rows: Sequence[tuple[Any, ...]], expected: Any) -> None:
     if name == "avg" and isinstance(expected, D):            # one scale for a column
         expected = expected.quantize(D(1).scaleb(-max(16, types[0].scale or 0)), "ROUND_HALF_UP")
     assert is_same(run_in_duckdb(connection, functions, name, types, rows)[0], expected)
@@ -164,7 +166,7 @@ def test_in_duckdb(connection: Any, functions: vector_functions.VectorFunctions,
     assert all(is_same(value, expected) or isinstance(value, list | str | bytes) for value in every)
 
 
-def test_filter_and_distinct(connection: Any, functions: vector_functions.VectorFunctions) -> None:
+def test_filter_and_distinct_apply_in_duckdb(connection: Any, functions: vector_functions.VectorFunctions) -> None:
     rows = [(1,), (2,), (2,), (5,)]
     for name, expected in (("sum", D(3)), ("avg", D("1.5")), ("count", 2), ("array_agg", [1, 2])):
         order = "ORDER BY c0" if name == "array_agg" else ""
@@ -182,8 +184,9 @@ def test_filter_and_distinct(connection: Any, functions: vector_functions.Vector
     ("jsonb_object_agg", (TEXT, INT), [(None, 1)], "22023"),
     ("sum", (decimal(38),), [(D(10**38 - 1),), (D(10**38 - 1),)], "22003"),
 ])
-def test_errors(connection: Any, functions: vector_functions.VectorFunctions, name: str, types: Sequence[Type],
-                rows: Sequence[tuple[Any, ...]], sqlstate: str | None) -> None:
+def test_both_executors_raise_the_same_sqlstate(connection: Any, functions: vector_functions.VectorFunctions, name: str,
+                                                types: Sequence[Type], rows: Sequence[tuple[Any, ...]],
+                                                sqlstate: str | None) -> None:
     def state_of(run: Any) -> str | None:
         try:
             run()
@@ -219,8 +222,9 @@ WINDOWS: list[tuple[str, Sequence[Type], tuple[Any, ...], Sequence[Any]]] = [
 
 
 @pytest.mark.parametrize(("name", "types", "arguments", "expected"), WINDOWS)
-def test_windows(connection: Any, functions: vector_functions.VectorFunctions, name: str, types: Sequence[Type],
-                 arguments: tuple[Any, ...], expected: Sequence[Any]) -> None:
+def test_window_functions_give_the_same_values_in_both_executors(
+        connection: Any, functions: vector_functions.VectorFunctions, name: str, types: Sequence[Type],
+        arguments: tuple[Any, ...], expected: Sequence[Any]) -> None:
     resolved = registry.resolve(name, types)
     assert resolved.overload.kind is FunctionKind.WINDOW
     rows = [tuple(x if argument == "x" else argument for argument in arguments) for x in ORDERED]
@@ -233,7 +237,8 @@ def test_windows(connection: Any, functions: vector_functions.VectorFunctions, n
     assert arrow_values.decoder(resolved.result)(table.column("x")) == pytest.approx(list(expected))
 
 
-def test_wrong_counts(connection: Any, functions: vector_functions.VectorFunctions) -> None:
+def test_wrong_counts_of_window_functions_are_refused(connection: Any,
+                                                      functions: vector_functions.VectorFunctions) -> None:
     for name, types, arguments, sqlstate in (("ntile", (INT,), ["0"], "22014"),
                                              ("nth_value", (INT, INT), ["1", "(0)"], "22016")):
         resolved = registry.resolve(name, types)

@@ -65,11 +65,12 @@ def call(name: str, *arguments: tuple[Type, Any]) -> Any:
     ("slice", ((INTS, [1, 2]), (INT, -3), (INT, -1)), []), ("slice", ((INTS, [1, 2]), (INT, None), (INT, 1)), None),
     ("slice from", ((INTS, [1, 2, 3]), (INT, 2)), [2, 3]), ("slice to", ((INTS, [1, 2, 3]), (INT, 2)), [1, 2]),
 ])
-def test_values(name: str, arguments: tuple[tuple[Type, Any], ...], expected: Any) -> None:
+def test_array_functions_give_postgresqls_values(name: str, arguments: tuple[tuple[Type, Any], ...],
+                                                 expected: Any) -> None:
     assert call(name, *arguments) == expected
 
 
-def test_result_types() -> None:
+def test_array_functions_resolve_their_result_types() -> None:
     assert registry.resolve("||", (GRID, INTS)).result == GRID
     assert registry.resolve("||", (INTS, INT)).result == INTS
     assert registry.resolve("subscript", (GRID, INT)).result == INTS
@@ -92,7 +93,8 @@ def test_result_types() -> None:
     ("array_fill", ((INT, 1), (INTS, [None])), NullValueNotAllowed),
     ("array_replace", ((GRID, [[1]]), (INTS, [1]), (INTS, [2])), FeatureNotSupported),
 ])
-def test_refusals(name: str, arguments: tuple[tuple[Type, Any], ...], error: type[QueryError]) -> None:
+def test_wrong_arguments_are_refused(name: str, arguments: tuple[tuple[Type, Any], ...],
+                                     error: type[QueryError]) -> None:
     with pytest.raises(error):
         call(name, *arguments)
 
@@ -101,7 +103,8 @@ def test_refusals(name: str, arguments: tuple[tuple[Type, Any], ...], error: typ
     ([1, 4, 3], [3, 1, 3], True, True), ([1, 2], [2, 7], False, True), ([1], [], True, False),
     ([1, None], [None], False, False),
     ([1, None], [1], True, True), ([], [], True, False), ([1], [2], False, False)])
-def test_sets(a: list[int | None], b: list[int | None], contains: bool, overlaps: bool) -> None:
+def test_containment_and_overlap_ignore_order(a: list[int | None], b: list[int | None], contains: bool,
+                                              overlaps: bool) -> None:
     assert call("@>", (INTS, a), (INTS, b)) is contains
     assert call("<@", (INTS, b), (INTS, a)) is contains
     assert call("&&", (INTS, a), (INTS, b)) is overlaps
@@ -119,8 +122,8 @@ def test_sets_of_floats_and_grids() -> None:
     ("<", 2, [1, 3], True, False), (">=", 3, [1, 3], True, True), ("=", None, [1], None, None),
     ("=", None, [], False, True),
     ("=", 1, [], False, True), ("=", 1, None, None, None), (">", 0, [1], False, False), ("<=", 1, [2], True, True)])
-def test_any_and_all(operator: str, value: int | None, items: list[int | None] | None, any_: bool | None,
-                     all_: bool | None) -> None:
+def test_any_and_all_follow_three_valued_logic(operator: str, value: int | None, items: list[int | None] | None,
+                                               any_: bool | None, all_: bool | None) -> None:
     assert call(f"{operator} any", (INT, value), (INTS, items)) is any_
     assert call(f"{operator} all", (INT, value), (INTS, items)) is all_
 
@@ -140,7 +143,8 @@ def test_any_and_all_of_texts() -> None:
     (array(decimal(5, 2)), [Decimal("1.50")], None, "1.50"),
     (array(REAL), [0.10000000149011612], None, "0.1"),
     (array(DATE), [date(2020, 1, 2)], None, "2020-01-02"), (array(DOUBLE), [1e20], None, "1e+20")])
-def test_array_to_string(type_: Type, items: list[Any], null_text: str | None, expected: str) -> None:
+def test_array_to_string_joins_items_and_nulls(type_: Type, items: list[Any], null_text: str | None,
+                                               expected: str) -> None:
     assert call("array_to_string", (type_, items), (TEXT, ","), (TEXT, null_text)) == expected
     assert call("array_to_string", (type_, items), (TEXT, None)) is None
 
@@ -149,8 +153,8 @@ def test_array_to_string(type_: Type, items: list[Any], null_text: str | None, e
     ("xx~~yy~~zz", "~~", "yy", ["xx", None, "zz"]), ("abc", None, None, ["a", "b", "c"]), ("a,b", "", None, ["a,b"]),
     ("", ",", "", []),
     ("a,,b", ",", "", ["a", None, "b"]), (None, ",", None, None)])
-def test_string_to_array(text: str | None, separator: str | None, null_text: str | None,
-                         expected: list[str | None] | None) -> None:
+def test_string_to_array_splits_and_marks_nulls(text: str | None, separator: str | None, null_text: str | None,
+                                                expected: list[str | None] | None) -> None:
     assert call("string_to_array", (TEXT, text), (TEXT, separator), (TEXT, null_text)) == expected
 
 
@@ -165,6 +169,6 @@ def test_search_and_removal_agree(items: list[int | None], wanted: int | None) -
 
 
 @given(st.lists(st.text("ab,", max_size=3), max_size=4))
-def test_split_and_join(texts: list[str]) -> None:
+def test_splitting_undoes_joining(texts: list[str]) -> None:
     joined = call("array_to_string", (TEXTS, texts), (TEXT, ";"))
     assert call("string_to_array", (TEXT, joined), (TEXT, ";")) == (texts if joined else [])

@@ -61,7 +61,7 @@ D = Decimal
     ("coalesce", (None, "a"), "a"),
     ("num_nulls", (1, None, "a"), 1), ("num_nonnulls", (1, None, "a"), 2),
 ])
-def test_numbers_and_operators(name: str, arguments: tuple[Any, ...], expected: Any) -> None:
+def test_operators_give_postgresqls_values_and_types(name: str, arguments: tuple[Any, ...], expected: Any) -> None:
     found = call(name, *arguments)
     assert found == expected
     assert type(found) is type(expected)
@@ -94,7 +94,7 @@ def test_numbers_and_operators(name: str, arguments: tuple[Any, ...], expected: 
     ("decode", ("zz", "hex"), "22023"), ("decode", ("a", "rot13"), "22023"),
     ("convert_from", (b"\xff", "UTF8"), "22021"),
 ])
-def test_errors(name: str, arguments: tuple[Any, ...], sqlstate: str) -> None:
+def test_wrong_arguments_have_postgresqls_sqlstates(name: str, arguments: tuple[Any, ...], sqlstate: str) -> None:
     assert state_of(name, *arguments) == sqlstate
 
 
@@ -150,7 +150,7 @@ def test_errors(name: str, arguments: tuple[Any, ...], sqlstate: str) -> None:
     ("pg_typeof", ((D(1), decimal(5, 2)),), "numeric"), ("pg_typeof", (("a", TEXT),), "text"),
     ("pg_typeof", ((None, array(INT)),), "integer[]"),
 ])
-def test_text(name: str, arguments: tuple[Any, ...], expected: Any) -> None:
+def test_text_functions_give_postgresqls_values(name: str, arguments: tuple[Any, ...], expected: Any) -> None:
     assert call(name, *arguments) == expected
 
 

@@ -67,7 +67,7 @@ def shown(value: Any) -> str | None:
     ('{"a": 1}', "#>", [], '{"a": 1}'), ('{"a": 1}', "#>", ["a", "b"], None), ('{"a": [1]}', "#>", ["a", "x"], None),
     ("5", "#>", ["0"], None), ('{"a": null}', "#>", ["a"], "null"), ('{"a": {"b": 1}}', "#>", ["a", None], None),
 ])
-def test_parts(document: str, operator: str, argument: Any, expected: str | None) -> None:
+def test_arrows_extract_parts_of_a_document(document: str, operator: str, argument: Any, expected: str | None) -> None:
     type_ = INT if isinstance(argument, int) else TEXT if isinstance(argument, str) else TEXTS
     found = call(operator, (JSON, document), (type_, argument))
     assert shown(found) == expected
@@ -90,7 +90,7 @@ def test_json_null_is_a_value() -> None:
     ("[1,[2]]", "[2]", False), ("[1]", "[true]", False), ('{"a":null}', '{"a":null}', True),
     ("{}", '{"a":null}', False),
 ])
-def test_containment(document: str, part: str, expected: bool) -> None:
+def test_containment_holds_in_both_spellings(document: str, part: str, expected: bool) -> None:
     assert call("@>", (JSON, document), (JSON, part)) is expected
     assert call("<@", (JSON, part), (JSON, document)) is expected
 
@@ -102,7 +102,7 @@ def test_containment(document: str, part: str, expected: bool) -> None:
     ('["a", "b", "c"]', "?&", ["a", "b"], True), ('["a"]', "?&", ["a", "b"], False), ("{}", "?&", [], True),
     ("{}", "?|", [], False), ('{"a":1}', "?|", [None, "a"], True), ('{"a":1}', "?&", [None, "a"], True),
 ])
-def test_keys(document: str, operator: str, keys: Any, expected: bool) -> None:
+def test_question_marks_test_for_keys(document: str, operator: str, keys: Any, expected: bool) -> None:
     assert call(operator, (JSON, document), (TEXT if isinstance(keys, str) else TEXTS, keys)) is expected
 
 
@@ -110,7 +110,7 @@ def test_keys(document: str, operator: str, keys: Any, expected: bool) -> None:
     ('["a", "b"]', '["a", "d"]', '["a", "b", "a", "d"]'), ('{"a": "b"}', '{"c": "d"}', '{"a": "b", "c": "d"}'),
     ("[1, 2]", "3", "[1, 2, 3]"), ('{"a": 1}', "42", '[{"a": 1}, 42]'), ('{"a": 1}', '{"a": 2}', '{"a": 2}'),
     ("1", "null", "[1, null]"), ("[1]", '{"a": 1}', '[1, {"a": 1}]')])
-def test_concatenation(a: str, b: str, expected: str) -> None:
+def test_concatenation_merges_objects_and_arrays(a: str, b: str, expected: str) -> None:
     assert shown(call("||", (JSON, a), (JSON, b))) == expected
 
 
@@ -122,7 +122,7 @@ def test_concatenation(a: str, b: str, expected: str) -> None:
     ('{"a": 1}', "#-", [], '{"a": 1}'), ('{"a":[1]}', "#-", ["a", "5"], '{"a": [1]}'), ("[1, 2]", "#-", ["-2"], "[2]"),
     ("[]", "#-", ["x"], "[]"),
 ])
-def test_removal(document: str, operator: str, argument: Any, expected: str) -> None:
+def test_minus_removes_keys_and_items(document: str, operator: str, argument: Any, expected: str) -> None:
     type_ = INT if isinstance(argument, int) else TEXT if isinstance(argument, str) else TEXTS
     assert shown(call(operator, (JSON, document), (type_, argument))) == expected
 
@@ -137,7 +137,8 @@ def test_removal(document: str, operator: str, argument: Any, expected: str) -> 
     ('{"a":1}', ["a", "b"], "2", True, '{"a": 1}'), ("{}", [], "1", True, "{}"),
     ('{"a":1}', ["a"], "null", True, '{"a": null}'),
 ])
-def test_jsonb_set(document: str, path: list[str], value: str, creates: bool, expected: str) -> None:
+def test_jsonb_set_replaces_or_creates_a_value(document: str, path: list[str], value: str, creates: bool,
+                                               expected: str) -> None:
     assert shown(call("jsonb_set", (JSON, document), (TEXTS, path), (JSON, value), (BOOL, creates))) == expected
 
 
@@ -146,11 +147,11 @@ def test_jsonb_set(document: str, path: list[str], value: str, creates: bool, ex
     ('{"a": [0,1,2]}', ["a", "1"], True, '{"a": [0, 1, 9, 2]}'),
     ("[1,2]", ["-1"], True, "[1, 2, 9]"), ("[1,2]", ["-9"], False, "[9, 1, 2]"), ("[1,2]", ["7"], False, "[1, 2, 9]"),
     ('{"a":1}', ["b"], False, '{"a": 1, "b": 9}')])
-def test_jsonb_insert(document: str, path: list[str], is_after: bool, expected: str) -> None:
+def test_jsonb_insert_adds_before_or_after(document: str, path: list[str], is_after: bool, expected: str) -> None:
     assert shown(call("jsonb_insert", (JSON, document), (TEXTS, path), (JSON, "9"), (BOOL, is_after))) == expected
 
 
-def test_jsonb_set_lax() -> None:
+def test_jsonb_set_lax_treats_null_as_told() -> None:
     document, path, null = (JSON, '{"a": 1}'), (TEXTS, ["a"]), (JSON, None)
     assert shown(call("jsonb_set_lax", document, path, null)) == '{"a": null}'
     assert shown(call("jsonb_set_lax", document, path, (JSON, "2"))) == '{"a": 2}'
@@ -184,7 +185,8 @@ def test_jsonb_set_lax() -> None:
     ("jsonb_object", ((TEXTS, [None, "b"]),), NullValueNotAllowed),
     ("jsonb_object", ((array(TEXTS), [["a"]]),), ArraySubscriptError),
 ])
-def test_refusals(name: str, arguments: tuple[tuple[Type, Any], ...], error: type[QueryError]) -> None:
+def test_wrong_arguments_are_refused(name: str, arguments: tuple[tuple[Type, Any], ...],
+                                     error: type[QueryError]) -> None:
     with pytest.raises(error):
         call(name, *arguments)
 
@@ -203,12 +205,12 @@ def test_refusals(name: str, arguments: tuple[tuple[Type, Any], ...], error: typ
     (array(array(INT)), [[1], [2]], "[[1], [2]]"),
     (JSON, '{"b": [1]}', '{"b": [1]}'), (JSON, "null", "null"),
 ])
-def test_to_jsonb(type_: Type, value: Any, expected: str) -> None:
+def test_to_jsonb_converts_each_type(type_: Type, value: Any, expected: str) -> None:
     assert shown(call("to_jsonb", (type_, value))) == shown(call("to_json", (type_, value))) == expected
     assert shown(call("jsonb_build_array", (type_, value))) == f"[{expected}]"
 
 
-def test_builders() -> None:
+def test_builders_make_objects_and_arrays() -> None:
     pairs = (TEXT, "foo"), (INT, 1), (INT, 2), (JSON, "null"), (BOOL, True), (TEXT, None)
     assert call("jsonb_build_object", *pairs) == {"foo": 1, "2": None, "true": None}
     assert call("jsonb_build_object") == {} and call("json_build_array") == []
@@ -218,7 +220,7 @@ def test_builders() -> None:
     assert call("array_to_json", (array(array(INT)), [[1, 5], [99, 100]])) == [[1, 5], [99, 100]]
 
 
-def test_the_rest() -> None:
+def test_strip_nulls_length_and_typeof_give_postgresqls_values() -> None:
     document = (JSON, '{"a":null,"b":[null,{"c":null}]}')
     assert shown(call("jsonb_strip_nulls", document)) == '{"b": [null, {}]}'
     assert call("jsonb_pretty", (JSON, '{"a":[1,{}],"b":[]}')) == (
@@ -232,14 +234,14 @@ def test_the_rest() -> None:
                                              ('{"a": "b"}', {"value", "object"}),
                                              ("[1,2]", {"value", "array"}), ("abc", set()),
                                              ("null", {"value", "scalar"})])
-def test_is_json(text: str, kinds: set[str]) -> None:
+def test_is_json_tells_the_kind_of_a_text(text: str, kinds: set[str]) -> None:
     found = {kind for kind in ("value", "scalar", "object", "array") if call(f"is json {kind}", (TEXT, text))}
     assert found == kinds and call("is json", (TEXT, text)) is bool(kinds)
     if kinds:
         assert call("is json object", (JSON, text)) is ("object" in kinds)
 
 
-def test_rows() -> None:
+def test_elements_and_pairs_become_rows() -> None:
     assert [shown(row) for row in call("jsonb_array_elements", (JSON, '[1,true, [2,null], null]'))] == [
         "1", "true", "[2, null]", "null"]
     assert call("jsonb_array_elements_text", (JSON, '["foo", null, 1.0, [1]]')) == ["foo", None, "1.0", "[1]"]

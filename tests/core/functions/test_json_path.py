@@ -49,7 +49,7 @@ def test_what_a_path_finds(sql: SqlSession, document: str, path: str, expected: 
     ('["x"]', "$.abs()", e.NonNumericJsonItem), ("1", "$ / 0", e.DivisionByZero), ("1", "$.", e.SyntaxFailure),
     ("1", "$ ? (@ = 1)", e.SyntaxFailure), ("1", "$x", e.UndefinedObject), ("1", "(" * 500, e.StatementTooComplex),
 ])
-def test_errors(sql: SqlSession, document: str, path: str, error: type[e.QueryError]) -> None:
+def test_wrong_paths_raise_their_errors(sql: SqlSession, document: str, path: str, error: type[e.QueryError]) -> None:
     with pytest.raises(error):
         sql.execute("SELECT jsonb_path_query($1::jsonb, $2)", [document, path]).fetchall()
 
@@ -60,7 +60,7 @@ def test_a_path_that_finds_too_much(sql: SqlSession, monkeypatch: pytest.MonkeyP
         sql.execute("SELECT jsonb_path_query($1::jsonb, $2)", ["[" * 60 + "]" * 60, "$" + ".**" * 20]).fetchall()
 
 
-def test_functions_and_operators(sql: SqlSession) -> None:
+def test_path_functions_and_operators_give_postgresqls_answers(sql: SqlSession) -> None:
     assert sql.execute("""SELECT j @? '$.a[*] ? (@ > 1)', j @@ '$.a[*] > 5', j @? 'strict $.b', j @@ '$.a',
         jsonb_path_first, jsonb_path_exists(j, '$.b'), jsonb_path_match(j, 'exists($.a)')
         FROM (VALUES ('{"a": [1, 2]}'::jsonb)) v(j), jsonb_path_query_first(j, '$.a[1]') AS jsonb_path_first"""

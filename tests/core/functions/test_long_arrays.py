@@ -33,7 +33,7 @@ def places(wanted: int | None) -> list[int]:
     ("array_position({}, nullif(id, 7))", lambda n: 101 if n == 7 else next(iter(places(n)), None)),
     ("tags && {}", lambda n: n in ITEMS or n + 1 in ITEMS), ("tags <@ {}", lambda n: n in ITEMS and n + 1 in ITEMS),
     ("tags @> {}", lambda n: False)])
-def test_answers(db: phantomdb.Database, expression: str, expected: Any) -> None:
+def test_long_arrays_give_the_answers_of_a_plain_search(db: phantomdb.Database, expression: str, expected: Any) -> None:
     array = "ARRAY[" + ", ".join("NULL" if item is None else str(item) for item in ITEMS) + "]"
     for condition, last in (("id > 0", ROWS), ("id < 160", 159)):        # by DuckDB, and row by row
         found = dict(db.sql(f"SELECT id, {expression.format(array)} FROM item WHERE {condition}").fetchall())
@@ -53,7 +53,7 @@ def test_one_array_is_read_once(db: phantomdb.Database, monkeypatch: pytest.Monk
 
 
 @pytest.mark.parametrize(("operator", "count"), [("hasAny", 101), ("hasAll", 0)])
-def test_lists_of_documents(db: phantomdb.Database, operator: str, count: int) -> None:
+def test_graphql_filters_documents_by_long_lists(db: phantomdb.Database, operator: str, count: int) -> None:
     numbers = ", ".join(map(str, range(100, 200)))
     found = db.graphql(f"{{ thing(where: {{tags: {{{operator}: [{numbers}]}}}}) {{ _id }} }}")
     assert len(found.data["thing"]) == count

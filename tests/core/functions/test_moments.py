@@ -85,12 +85,13 @@ def in_zone(name: str) -> Any:
     ((TIMESTAMP, "2024-01-31 10:00"), "+", (INTERVAL, "1 month"), datetime(2024, 2, 29, 10)),
     ((TIMESTAMP, "2024-03-31 10:00"), "-", (INTERVAL, "1 month 1 day"), datetime(2024, 2, 28, 10)),
 ])
-def test_operators(left: tuple[Type, Any], operator: str, right: tuple[Type, Any], expected: Any) -> None:
+def test_operators_give_postgresqls_values_and_types(left: tuple[Type, Any], operator: str, right: tuple[Type, Any],
+                                                     expected: Any) -> None:
     value = call(operator, left, right)
     assert value == expected and type(value) is type(expected)
 
 
-def test_negation() -> None:
+def test_negation_turns_each_part_of_an_interval() -> None:
     assert call("negate", (INTERVAL, "1 mon 2 days -3 seconds")) == Interval(-1, -2, 3_000_000)
 
 
@@ -176,7 +177,7 @@ def test_difference_and_age_lead_back(a: datetime, b: datetime) -> None:
     ("year", TIMESTAMP, "2001-02-16 20:38:40", "2001"),
     ("YEAR", INTERVAL, "-13 months", "-1"),
 ])
-def test_extract(field: str, type_: Type, moment: str, expected: str) -> None:
+def test_extract_gives_each_field(field: str, type_: Type, moment: str, expected: str) -> None:
     value = call("extract", (TEXT, field), (type_, moment))
     assert value == Decimal(expected) and isinstance(value, Decimal)
     assert call("date_part", (TEXT, field), (type_, moment)) == float(expected)
@@ -195,7 +196,8 @@ def test_extract_of_a_moment_is_local() -> None:
     ("dow", INTERVAL, "1 day", FeatureNotSupported),
     ("fortnight", TIMESTAMP, "2001-02-16 20:38:40", InvalidParameterValue),
 ])
-def test_extract_refuses(field: str, type_: Type, moment: str, error: type[QueryError]) -> None:
+def test_extract_refuses_fields_that_a_type_lacks(field: str, type_: Type, moment: str,
+                                                  error: type[QueryError]) -> None:
     with pytest.raises(error, match=field):
         call("extract", (TEXT, field), (type_, moment))
 
@@ -211,7 +213,7 @@ def test_date_part_of_a_date_has_a_clock() -> None:
     ("quarter", "2001-01-01 00:00:00"), ("year", "2001-01-01 00:00:00"), ("decade", "2000-01-01 00:00:00"),
     ("century", "2001-01-01 00:00:00"), ("millennium", "2001-01-01 00:00:00"),
 ])
-def test_date_trunc(field: str, expected: str) -> None:
+def test_date_trunc_cuts_to_each_unit(field: str, expected: str) -> None:
     moment = "2001-02-16 20:38:40.123456"
     assert call("date_trunc", (TEXT, field), (TIMESTAMP, moment)) == read_timestamp(expected)
     assert call("date_trunc", (TEXT, field), (TIMESTAMPTZ, moment)) == read_timestamptz(expected + "+00")
@@ -247,7 +249,7 @@ def test_date_trunc_of_an_interval(field: str, expected: Interval) -> None:
     ("dow", TIMESTAMP, "2001-02-16 20:38:40", InvalidParameterValue),
     ("week", INTERVAL, "1 day", FeatureNotSupported), ("epoch", INTERVAL, "1 day", InvalidParameterValue),
     ("decade", TIMESTAMP, "0005-01-01 00:00", DatetimeOutOfRange)])
-def test_date_trunc_refuses(field: str, type_: Type, value: str, error: type[QueryError]) -> None:
+def test_date_trunc_refuses_wrong_units(field: str, type_: Type, value: str, error: type[QueryError]) -> None:
     with pytest.raises(error):
         call("date_trunc", (TEXT, field), (type_, value))
 
@@ -258,20 +260,20 @@ def test_date_trunc_refuses(field: str, type_: Type, value: str, error: type[Que
     ("1 day", "2020-02-11 15:44:17", "2021-01-01 00:00", datetime(2020, 2, 11)),
     ("1 day", "2020-02-11 00:00", "2021-01-01 00:00", datetime(2020, 2, 11)),
 ])
-def test_date_bin(stride: str, moment: str, origin: str, expected: datetime) -> None:
+def test_date_bin_rounds_down_to_its_stride(stride: str, moment: str, origin: str, expected: datetime) -> None:
     assert call("date_bin", (INTERVAL, stride), (TIMESTAMP, moment), (TIMESTAMP, origin)) == expected
 
 
 @pytest.mark.parametrize(("stride", "error"), [("1 month", FeatureNotSupported), ("0 days", DatetimeOutOfRange),
                                                ("-1 days", DatetimeOutOfRange)])
-def test_date_bin_refuses(stride: str, error: type[QueryError]) -> None:
+def test_date_bin_refuses_wrong_strides(stride: str, error: type[QueryError]) -> None:
     with pytest.raises(error):
         call("date_bin", (INTERVAL, stride), (TIMESTAMP, "2020-02-11 15:44"), (TIMESTAMP, "2020-01-01 00:00"))
 
 
 # ---- age, overlaps, justify
 
-def test_age() -> None:
+def test_age_counts_months_and_days() -> None:
     assert call("age", (TIMESTAMP, "2001-04-10 00:00"), (TIMESTAMP, "1957-06-13 00:00")) == Interval(43 * 12 + 9, 27, 0)
     assert call("age", (TIMESTAMP, "1957-06-13 00:00"), (TIMESTAMP, "2001-04-10 00:00")) == Interval(
         -(43 * 12 + 9), -27, 0)
@@ -291,7 +293,7 @@ def test_age() -> None:
     (("2001-10-01", "2001-10-05"), (None, "2001-11-01"), None),
     ((None, None), ("2001-11-01", "2001-11-02"), None),
 ])
-def test_overlaps(first: tuple[Any, Any], second: tuple[Any, Any], expected: bool | None) -> None:
+def test_overlaps_compares_two_periods(first: tuple[Any, Any], second: tuple[Any, Any], expected: bool | None) -> None:
     arguments: list[tuple[Type, Any]] = []
     for start, stop in (first, second):
         arguments.append((TIMESTAMP, start))
@@ -307,7 +309,7 @@ def test_overlaps(first: tuple[Any, Any], second: tuple[Any, Any], expected: boo
     ("justify_interval", "-1 days 25 hours", Interval(0, 0, 3.6e9)),
     ("justify_hours", "1 day -1 hour", Interval(0, 0, 8.28e10)),
 ])
-def test_justify(name: str, span: str, expected: Interval) -> None:
+def test_justify_carries_hours_and_days(name: str, span: str, expected: Interval) -> None:
     assert call(name, (INTERVAL, span)) == expected
 
 
@@ -323,7 +325,7 @@ def test_justified_parts_have_one_sign(span: Interval) -> None:
 
 # ---- made
 
-def test_constructors() -> None:
+def test_constructors_make_moments_from_their_parts() -> None:
     assert call("make_date", (INT, 2013), (INT, 7), (INT, 15)) == date(2013, 7, 15)
     assert call("make_time", (INT, 8), (INT, 15), (DOUBLE, 23.5)) == time(8, 15, 23, 500_000)
     parts = [(INT, 2013), (INT, 7), (INT, 15), (INT, 8), (INT, 15), (DOUBLE, 23.5)]
@@ -350,7 +352,7 @@ def test_constructors_out_of_range(name: str, numbers: tuple[float, ...]) -> Non
 
 # ---- zones
 
-def test_at_time_zone() -> None:
+def test_at_time_zone_converts_both_ways() -> None:
     local, moment = (TIMESTAMP, "2001-02-16 20:38:40"), (TIMESTAMPTZ, "2001-02-16 20:38:40-05")
     assert call("at time zone", local, (TEXT, "America/Denver")) == datetime(2001, 2, 17, 3, 38, 40, tzinfo=UTC)
     assert call("at time zone", moment, (TEXT, "america/denver")) == datetime(2001, 2, 16, 18, 38, 40)
@@ -361,7 +363,7 @@ def test_at_time_zone() -> None:
 
 
 @pytest.mark.parametrize("zone", ["Nowhere/City", "", "../../etc/passwd", "+99"])
-def test_unknown_zone(zone: str) -> None:
+def test_an_unknown_zone_is_refused(zone: str) -> None:
     with pytest.raises(InvalidParameterValue):
         call("at time zone", (TIMESTAMP, "2001-02-16 20:38:40"), (TEXT, zone))
 
@@ -377,7 +379,7 @@ def test_skipped_and_repeated_local_times() -> None:
     assert zones.to_moment(datetime(2024, 11, 3, 1, 30), zone) == datetime(2024, 11, 3, 6, 30, tzinfo=UTC)
 
 
-def test_the_clock() -> None:
+def test_the_clock_functions_give_the_transactions_time() -> None:
     with in_zone("Asia/Tokyo"):
         now = datetime(2024, 7, 4, 22, 30, 15, 123456, UTC)
         assert call("now") == call("current_timestamp") == call("transaction_timestamp") == now
@@ -484,13 +486,13 @@ def test_templates_that_make_no_sense(template: str) -> None:
     ("12,454.8-", "99G999D9S", "-12454.8"), ("$1,234.5", "L9,999.9", "1234.5"), (" 485", "999", "485"),
     ("<12>", "99PR", "-12"), ("1-", "9MI", "-1"), ("1234", "99V99", "12.34"), ("0.1", "9D99", "0.1"),
     ("+5", "S9", "5")])
-def test_to_number(text: str, template: str, expected: str) -> None:
+def test_to_number_follows_its_template(text: str, template: str, expected: str) -> None:
     assert call("to_number", (TEXT, text), (TEXT, template)) == Decimal(expected)
 
 
 @pytest.mark.parametrize(("text", "template", "error"), [
     ("abc", "999", InvalidTextRepresentation), ("12", "RN", FeatureNotSupported), ("12", "9EEEE", FeatureNotSupported)])
-def test_to_number_refuses(text: str, template: str, error: type[QueryError]) -> None:
+def test_to_number_refuses_wrong_input(text: str, template: str, error: type[QueryError]) -> None:
     with pytest.raises(error):
         call("to_number", (TEXT, text), (TEXT, template))
 
@@ -507,7 +509,7 @@ def test_to_number_refuses(text: str, template: str, error: type[QueryError]) ->
     ("2001 05 3", "YYYY MM W", date(2001, 5, 15)),
     ("2,001 11", "Y,YYY MM", date(2001, 11, 1)),
 ])
-def test_to_date(text: str, template: str, expected: date | None) -> None:
+def test_to_date_follows_its_template(text: str, template: str, expected: date | None) -> None:
     if expected is None:
         with pytest.raises(DatetimeOutOfRange):
             call("to_date", (TEXT, "20001305"), (TEXT, template))
@@ -523,7 +525,7 @@ def test_to_date(text: str, template: str, expected: date | None) -> None:
     ("2024 30000", "YYYY SSSSS", datetime(2024, 1, 1, 8, 20, tzinfo=UTC)),
     ("2024 .987", "YYYY .FF1", datetime(2024, 1, 1, 0, 0, 1, tzinfo=UTC)),
 ])
-def test_to_timestamp(text: str, template: str, expected: datetime) -> None:
+def test_to_timestamp_follows_its_template(text: str, template: str, expected: datetime) -> None:
     assert call("to_timestamp", (TEXT, text), (TEXT, template)) == expected
 
 
@@ -536,7 +538,7 @@ def test_to_timestamp(text: str, template: str, expected: datetime) -> None:
     ("001", "DDD", InvalidDatetime),
     ("44 BC", "YYYY BC", DatetimeOutOfRange), ("2001 25", "YYYY HH24", DatetimeOutOfRange),
     ("99999999999 2001", "FMDD YYYY", DatetimeOutOfRange)])
-def test_to_timestamp_refuses(text: str, template: str, error: type[QueryError]) -> None:
+def test_to_timestamp_refuses_wrong_input(text: str, template: str, error: type[QueryError]) -> None:
     with pytest.raises(error):
         call("to_timestamp", (TEXT, text), (TEXT, template))
 

@@ -38,12 +38,12 @@ def rows(name: str, *arguments: tuple[Type, Any]) -> list[Any]:
 @pytest.mark.parametrize(("bounds", "expected"), [
     ((2, 4), [2, 3, 4]), ((5, 1, -2), [5, 3, 1]), ((4, 3), []), ((1, 4, 2), [1, 3]), ((3, 3), [3]),
     ((2**31 - 2, 2**31 - 1), [2**31 - 2, 2**31 - 1])])
-def test_integers(bounds: tuple[int, ...], expected: list[int]) -> None:
+def test_generate_series_counts_integers(bounds: tuple[int, ...], expected: list[int]) -> None:
     for type_ in (INT, BIGINT):
         assert rows("generate_series", *((type_, bound) for bound in bounds)) == expected
 
 
-def test_numbers() -> None:
+def test_generate_series_counts_numerics_exactly() -> None:
     found = rows("generate_series", *((NUMERIC, Decimal(text)) for text in ("1.1", "4", "1.3")))
     assert [str(number) for number in found] == ["1.1", "2.4", "3.7"]
     found = rows("generate_series", (NUMERIC, Decimal(2)), (NUMERIC, Decimal(1)), (NUMERIC, Decimal("-0.5")))
@@ -54,7 +54,7 @@ def moments(start: datetime, stop: datetime, step: Interval) -> list[datetime]:
     return rows("generate_series", (TIMESTAMP, start), (TIMESTAMP, stop), (INTERVAL, step))
 
 
-def test_moments() -> None:
+def test_generate_series_steps_through_moments() -> None:
     # each step goes from the one before
     assert [(moment.month, moment.day) for moment in moments(datetime(2020, 1, 31), datetime(2020, 4, 30), Interval(1))
             ] == [(1, 31), (2, 29), (3, 29), (4, 29)]
@@ -78,7 +78,7 @@ def test_the_last_moment_ends_a_series() -> None:
 @pytest.mark.parametrize("arguments", [
     ((INT, 1), (INT, 2), (INT, 0)), ((NUMERIC, Decimal(1)), (NUMERIC, Decimal(2)), (NUMERIC, Decimal(0))),
     ((TIMESTAMP, datetime(2020, 1, 1)), (TIMESTAMP, datetime(2020, 1, 2)), (INTERVAL, Interval(1, -30)))])
-def test_no_step(arguments: tuple[tuple[Type, Any], ...]) -> None:
+def test_a_step_of_zero_is_refused(arguments: tuple[tuple[Type, Any], ...]) -> None:
     with pytest.raises(InvalidParameterValue):
         rows("generate_series", *arguments)
 
@@ -88,13 +88,13 @@ def test_a_long_series_is_lazy() -> None:
     assert list(islice(overload.python(1, 2**62), 2)) == [1, 2]
 
 
-def test_unnest() -> None:
+def test_unnest_flattens_an_array() -> None:
     assert rows("unnest", (INTS, [1, None, 2])) == [1, None, 2]
     assert rows("unnest", (array(INTS), [[1, 2], [3, 4]])) == [1, 2, 3, 4]
     assert registry.resolve("unnest", (array(INTS),)).result == INT
 
 
-def test_unnest_of_several() -> None:
+def test_unnest_pads_shorter_arrays_with_null() -> None:
     arguments = (INTS, [1, 2]), (array(TEXT), ["a", "b", "c"]), (INTS, None)
     assert rows("unnest", *arguments) == [(1, "a", None), (2, "b", None), (None, "c", None)]
     overload = registry.resolve("unnest", [type_ for type_, _ in arguments]).overload
@@ -103,13 +103,13 @@ def test_unnest_of_several() -> None:
         registry.resolve("unnest", (INTS, INT))
 
 
-def test_subscripts() -> None:
+def test_generate_subscripts_counts_a_dimension() -> None:
     assert rows("generate_subscripts", (INTS, [7, 8, 9]), (INT, 1)) == [1, 2, 3]
     assert rows("generate_subscripts", (array(INTS), [[7, 8, 9]]), (INT, 2), (BOOL, True)) == [3, 2, 1]
     assert rows("generate_subscripts", (INTS, [7]), (INT, 2)) == rows("generate_subscripts", (INTS, []), (INT, 1)) == []
 
 
-def test_texts() -> None:
+def test_regular_expressions_yield_rows() -> None:
     text = (TEXT, "foobarbequebaz")
     assert rows("regexp_matches", text, (TEXT, "(bar)(beque)")) == [["bar", "beque"]]
     assert rows("regexp_matches", text, (TEXT, "ba.")) == [["bar"]]

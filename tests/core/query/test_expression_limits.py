@@ -43,7 +43,7 @@ def test_deadline_of_the_statement() -> None:
         call("~", TEXT_VALUE, PATTERN)
 
 
-def test_cancelled(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cancelling_stops_a_backtracking_pattern(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(expressions, "MATCH_SECONDS_MAX", 1.0)
     cancellation = Cancellation()
     timer = threading.Timer(0.05, cancellation.cancel)

@@ -110,7 +110,7 @@ def test_first_result_and_steps_are_the_query_run_anew(kept: phantomdb.Database,
 
 @settings(max_examples=100, suppress_health_check=[HealthCheck.too_slow], deadline=None)
 @given(st.lists(st.integers(0, 9), unique=True), st.lists(st.integers(0, 9), unique=True), st.sets(st.integers(0, 9)))
-def test_differences(before: list[int], after: list[int], changed: set[int]) -> None:
+def test_applied_steps_turn_the_old_rows_into_the_new(before: list[int], after: list[int], changed: set[int]) -> None:
     old = {key: (key, 0) for key in before}
     new = {key: (key, int(key in changed)) for key in after}
     steps = difference(old, new, lambda a, b: a == b)
@@ -274,7 +274,7 @@ def test_a_stream_has_each_commit_once(kept: phantomdb.Database, monkeypatch: py
         stream.close()
 
 
-def test_errors(kept: phantomdb.Database) -> None:
+def test_wrong_subscriptions_are_refused(kept: phantomdb.Database) -> None:
     with pytest.raises(FeatureNotSupported):
         kept.live("DELETE FROM item")
     with pytest.raises(FeatureNotSupported):
@@ -291,7 +291,7 @@ def test_errors(kept: phantomdb.Database) -> None:
         kept.changes(since=kept.timestamp + (1 << 40))
 
 
-def test_the_end(kept: phantomdb.Database) -> None:
+def test_closing_ends_those_who_wait(kept: phantomdb.Database) -> None:
     query, stream, closed = kept.live("SELECT * FROM item"), kept.changes(), kept.live("SELECT * FROM item")
     query._take()
     closed.close()
@@ -323,7 +323,7 @@ def test_garbage_that_holds_a_subscription(kept: phantomdb.Database) -> None:
     assert not thread.is_alive() and not kept.queries.shared(LiveResults)
 
 
-def test_asynchronous(kept: phantomdb.Database) -> None:
+def test_a_live_query_can_be_followed_by_asyncio(kept: phantomdb.Database) -> None:
     async def follow() -> list[Any]:
         found: list[Any] = []
         async for update in aio.each(kept.live("SELECT a FROM item ORDER BY a")):

@@ -330,7 +330,7 @@ def test_outputs_are_cut_between_keys_at_the_target(shop: Shop) -> None:
     assert result.bytes_written == sum(Path(made["path"]).stat().st_size for made in result.tables)
 
 
-def test_bounds_and_name(shop: Shop) -> None:
+def test_compaction_keeps_to_its_bounds_and_file_name(shop: Shop) -> None:
     rows = [(b"%03d" % i, 7, PUT, b"") for i in range(100)]
     result = shop.write([shop.memtable(Data(rows))], start=b"020", stop=b"030", name_format="out-%d.x")
     assert shop.read(result)[0].rows == rows[20:30]
@@ -387,7 +387,7 @@ def test_exception_of_next_number_is_passed_on(shop: Shop) -> None:
     assert list(Path(shop.folder).iterdir()) == []
 
 
-def test_wrong_sources(shop: Shop) -> None:
+def test_wrong_sources_are_refused(shop: Shop) -> None:
     for sources in ([1], [(1, 2)], [["x"]], [None]):
         with pytest.raises(TypeError):
             shop.write(sources)
@@ -397,7 +397,7 @@ def test_wrong_sources(shop: Shop) -> None:
         ValueLogHandle()
 
 
-def test_cancel(shop: Shop) -> None:
+def test_a_cancelled_compaction_leaves_no_files(shop: Shop) -> None:
     cancel = Cancel()
     assert not cancel.is_set()
     rows = [(b"%05d" % i, 1, PUT, b"%d" % i * 20) for i in range(5000)]
@@ -423,7 +423,7 @@ def test_cancel_while_the_limiter_sleeps(shop: Shop) -> None:
     assert list(Path(shop.folder).iterdir()) == []
 
 
-def test_rate_limiter(shop: Shop) -> None:
+def test_the_rate_limiter_slows_writing(shop: Shop) -> None:
     rows = [(b"%05d" % i, 1, PUT, bytes(200)) for i in range(4000)]
     limiter = RateLimiter(4 << 20)
     assert limiter.bytes_per_second == 4 << 20
@@ -442,7 +442,7 @@ def test_rate_limiter(shop: Shop) -> None:
     RateLimiter(0).take(1 << 40)                                      # no limit: it returns
 
 
-def test_relocation(shop: Shop) -> None:
+def test_relocation_moves_values_to_a_new_file(shop: Shop) -> None:
     old = ValueLogProbe(shop.file_system, shop.folder, 1 << 20, 1)
     values = {b"key%02d" % i: (b"%02d" % i) * 5000 for i in range(30)}
     pointers = {}

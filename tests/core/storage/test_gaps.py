@@ -116,7 +116,7 @@ ACTIONS = st.lists(st.tuples(
 
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(ACTIONS, st.sampled_from((1, 3)))
-def test_equals_a_dictionary(actions: list[tuple[str, int, int]], partitions: int) -> None:
+def test_any_history_equals_a_dictionary(actions: list[tuple[str, int, int]], partitions: int) -> None:
     with opened(partitions=partitions) as db:
         model: dict[bytes, bytes] = {}
         committed, txn, space = model, None, db.kv

@@ -192,7 +192,7 @@ def test_watch_gives_batches_in_order(db: phantomdb.Database) -> None:
     assert list(feed) == expected
 
 
-def test_watch_is_live(db: phantomdb.Database) -> None:
+def test_watch_delivers_commits_as_they_happen(db: phantomdb.Database) -> None:
     got: list[Batch] = []
     feed = db.watch(timeout_s=120)
 

@@ -204,7 +204,7 @@ def test_keys_and_documents_count_as_well(db: Any) -> None:
     assert db.kv.get(b"a") == b"60" and place.find_one({}) == {"_id": 1, "n": 60}
 
 
-def test_the_level_stays(db: Any) -> None:
+def test_run_keeps_its_isolation_level_after_a_conflict(db: Any) -> None:
     tries = []
 
     def work(txn: Any) -> Any:

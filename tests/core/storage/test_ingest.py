@@ -135,7 +135,7 @@ ACTIONS = st.lists(st.tuples(
 
 @settings(max_examples=25, suppress_health_check=[HealthCheck.too_slow])
 @given(ACTIONS, st.sampled_from((1, 3)))
-def test_equals_a_dictionary(actions: list[tuple[str, int, int]], partitions: int) -> None:
+def test_any_history_equals_a_dictionary(actions: list[tuple[str, int, int]], partitions: int) -> None:
     disk = MemoryFileSystem()
     model: dict[bytes, bytes] = {}
     db = opened(disk, partitions=partitions)

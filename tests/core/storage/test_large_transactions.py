@@ -73,7 +73,7 @@ def test_all_is_there_at_once(partitions: int) -> None:
         assert dict(db.kv.scan()) == expected | {key(1): b"later"}
 
 
-def test_savepoints_and_rollbacks() -> None:
+def test_savepoints_undo_large_writes() -> None:
     disk = MemoryFileSystem()
     with opened(disk) as db:
         db.kv.put(key(3), b"old")
@@ -114,7 +114,7 @@ def test_a_range_that_is_deleted() -> None:
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
-def test_conflicts(isolation: Any) -> None:
+def test_a_large_transaction_is_refused_on_a_conflict(isolation: Any) -> None:
     with opened() as db:
         txn = db.transaction(isolation=isolation)
         txn.kv.get(key(3))
@@ -183,7 +183,7 @@ STEPS = st.lists(st.tuples(st.sampled_from(("fill", "delete", "range", "mark", "
 
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(STEPS)
-def test_equals_a_dictionary(steps: list[tuple[str, int, int]]) -> None:
+def test_any_history_equals_a_dictionary(steps: list[tuple[str, int, int]]) -> None:
     with opened() as db:
         model: dict[bytes, bytes] = {}
         own, txn = dict(model), db.transaction()

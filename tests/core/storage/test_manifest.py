@@ -174,7 +174,7 @@ def test_create_refuses_a_folder_in_use() -> None:
         create(files)
 
 
-def test_append_after_close() -> None:
+def test_append_after_close_is_refused() -> None:
     _, files = new_disk()
     manifest = create(files)
     manifest.close()
@@ -195,7 +195,7 @@ def test_partitions_must_match_or_be_none() -> None:
 
 
 @pytest.mark.parametrize("partitions", [0, limits.MAX_PARTITIONS + 1])
-def test_partitions_at_creation(partitions: int) -> None:
+def test_an_impossible_number_of_partitions_is_refused(partitions: int) -> None:
     _, files = new_disk()
     with pytest.raises(InvalidArgument, match="partitions"):
         create(files, partitions)
@@ -223,7 +223,7 @@ def test_numbers_of_files_in_the_folder_are_not_given_out_again() -> None:
         assert reopened(files).next_file_number == expected
 
 
-def test_orphans() -> None:
+def test_files_that_nothing_names_are_orphans() -> None:
     _, files = new_disk()
     manifest = create(files)
     manifest.append(Edit(added=(table(1),), added_value_files=(ValueFileMeta(2, 9),)))
@@ -459,7 +459,7 @@ def test_records_that_make_no_sense(content: bytes) -> None:
 
 
 @pytest.mark.parametrize(("extra", "fits"), [(0, True), (1, True), (2, False)])
-def test_the_longest_key(extra: int, fits: bool) -> None:
+def test_keys_beyond_the_longest_are_corruption(extra: int, fits: bool) -> None:
     _, files = new_disk()
     manifest = create(files)
     tree = manifest.append(Edit(added=(table(1, largest=b"z" * (limits.MAX_KEY_BYTES + extra)),)))
@@ -502,7 +502,7 @@ def test_records_over_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     ("CURRENT", b"", CorruptionError), ("CURRENT", b"MANIFEST-000001", CorruptionError),
     ("CURRENT", b"../MANIFEST-000001\n", CorruptionError), ("CURRENT", b"MANIFEST-000009\n", CorruptionError),
 ])
-def test_unreadable_marker_files(name: str, text: bytes, error: type[PhantomError]) -> None:
+def test_unreadable_marker_files_are_named(name: str, text: bytes, error: type[PhantomError]) -> None:
     _, files = new_disk()
     create(files).close()
     rewrite(files, f"{FOLDER}/{name}", text)

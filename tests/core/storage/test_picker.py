@@ -458,7 +458,7 @@ def test_any_history_reads_right_and_comes_to_rest(steps: list[Step]) -> None:
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_long_random_histories(seed: int) -> None:
+def test_long_random_histories_keep_the_tree_in_shape(seed: int) -> None:
     choose = random.Random(seed)
 
     def keys() -> list[int]:

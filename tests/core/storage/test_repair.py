@@ -39,7 +39,7 @@ def repaired(image: MemoryFileSystem) -> tuple[RepairReport, State]:
     return report, state_of(image, merge=not any("range deletes" in note for note in report.notes))
 
 
-def test_nothing_to_repair() -> None:
+def test_repair_leaves_a_sound_database_unchanged() -> None:
     disk, state = build()
     contents = {name: read(disk, f"/db/{name}") for name in disk.list_dir("/db") if name != "LOCK"}
     report = repair("/db", file_system=disk)
@@ -278,7 +278,7 @@ def test_one_damaged_block_without_lengths() -> None:
     assert loss.after == max(row[0] for row in found if row[0] < (loss.before or b""))
 
 
-def test_pieces() -> None:
+def test_blocks_are_recognized_only_when_whole() -> None:
     disk, entries = table_bytes()
     data = read(disk, "/t")
     found = find_block(data, 0)

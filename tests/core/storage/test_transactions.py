@@ -55,13 +55,13 @@ def test_run_does_not_hide_other_errors(db: phantomdb.Database) -> None:
     assert db.kv.get(b"a") is None
 
 
-def test_isolation_is_named(db: phantomdb.Database) -> None:
+def test_an_unknown_isolation_level_is_refused(db: phantomdb.Database) -> None:
     for wrong in ("read uncommitted", None, 5):
         with pytest.raises(InvalidArgument):
             db.transaction(isolation=wrong)                      # type: ignore[arg-type]
 
 
-def test_savepoints(db: phantomdb.Database) -> None:
+def test_a_savepoint_undoes_only_its_block(db: phantomdb.Database) -> None:
     db.kv.write([(b"a", b"0"), (b"z", b"0")])
     with db.transaction() as txn:
         txn.kv.put(b"a", b"1")

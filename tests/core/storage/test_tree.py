@@ -102,7 +102,7 @@ def test_value_files_grow_gather_garbage_and_go() -> None:
     assert tree.apply(Edit(removed_value_files=(1,))).value_files == (ValueFileMeta(2, 150, 30),)
 
 
-def test_figures() -> None:
+def test_level_sizes_and_space_amplification_are_computed() -> None:
     tree = Tree.empty(1, 4).apply(Edit(added=(
         table(1, file_size=10), table(2, 2, "a", "b", file_size=90), table(3, 2, "c", "d", file_size=110))))
     assert level_bytes(tree.partitions[0]) == (10, 0, 200, 0)

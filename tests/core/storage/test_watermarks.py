@@ -93,7 +93,7 @@ ACTIONS = st.lists(st.tuples(
 
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(ACTIONS, st.sampled_from((1, 3)), st.sampled_from((0, 60)))
-def test_equals_a_dictionary(actions: list[tuple[str, int]], partitions: int, retention_s: int) -> None:
+def test_any_history_equals_a_dictionary(actions: list[tuple[str, int]], partitions: int, retention_s: int) -> None:
     with opened(partitions=partitions, retention_s=retention_s) as db:
         model, snapshots = rows(b"first", range(COUNT + 300)), []
         write_table(db, model)

@@ -13,7 +13,7 @@ def test_the_oldest_entry_is_evicted() -> None:
     assert cache == {"a": 2, "c": 3}
 
 
-def test_threads_share_it() -> None:
+def test_threads_keep_the_cache_within_its_bound() -> None:
     cache = Bounded[int, int](10)
     interval_s = sys.getswitchinterval()
     sys.setswitchinterval(1e-6)

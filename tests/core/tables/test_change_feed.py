@@ -62,7 +62,7 @@ def test_a_token_goes_on_behind_its_batch(opened: Any, kept: phantomdb.Database)
         assert [one.changes[0].new for one in left] == [(n, n) for n in range(number + 1, 10)]
 
 
-def test_chosen_tables(kept: phantomdb.Database) -> None:
+def test_a_feed_delivers_only_the_chosen_tables(kept: phantomdb.Database) -> None:
     kept.sql("CREATE SCHEMA s")
     kept.sql("CREATE TABLE s.other (x text)")            # without a primary key
     start = kept.timestamp

@@ -77,7 +77,8 @@ def test_a_parent_with_children_stays(house: House, action: Action, is_indexed: 
     (Action.SET_NULL, [(10, None), (11, None), (20, 2), (30, None)], [(10, None), (11, None), (20, None), (30, None)]),
     (Action.SET_DEFAULT, [(10, 0), (11, 0), (20, 2), (30, None)], [(10, 0), (11, 0), (20, 0), (30, None)]),
 ])
-def test_actions(house: House, is_indexed: bool, action: Action, after_delete: Any, after_update: Any) -> None:
+def test_each_action_changes_the_children_as_declared(house: House, is_indexed: bool, action: Action, after_delete: Any,
+                                                      after_update: Any) -> None:
     parent, child = family(house, is_indexed, on_delete=action, on_update=action)
     mark = None
     with house.database.transaction() as transaction:
@@ -221,7 +222,7 @@ def test_a_deferred_key_is_checked_at_commit(house: House) -> None:
     check(house, parent, child)
 
 
-def test_set_constraints(house: House) -> None:
+def test_set_constraints_checks_what_was_deferred(house: House) -> None:
     _, child = family(house, is_deferrable=True)
     name = (child, "child_parent_fkey")
     with pytest.raises(ForeignKeyViolation):

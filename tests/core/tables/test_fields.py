@@ -36,7 +36,7 @@ DOCUMENTS: list[tuple[Any, dict[str, Any]]] = [
 ]
 
 
-def test_of_documents() -> None:
+def test_fields_are_inferred_from_documents() -> None:
     assert shown(fields_of_collection("", DOCUMENTS)) == {
         "_id": "objectid", "name": "text", "age": "double precision",
         "at": ("jsonb", {"zip": "text", "geo": "double precision[]"}), "tags": "text[]", "no": "any",
@@ -59,7 +59,7 @@ def test_of_a_validator_and_documents() -> None:
     assert [field.name for field in found if field.is_required] == ["_id"]       # a document has neither name nor age
 
 
-def test_bounds() -> None:
+def test_inferred_fields_are_bounded_in_number_and_depth() -> None:
     deep: dict[str, Any] = {}
     for _ in range(50):
         deep = {"a": deep}

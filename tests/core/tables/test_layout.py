@@ -95,7 +95,7 @@ def _order(value: Any, type_: Type) -> Any:
 
 
 @given(st.data())
-def test_ranges_are_filters(data: st.DataObject) -> None:
+def test_a_range_holds_the_rows_of_its_condition(data: st.DataObject) -> None:
     """range() against the same condition on the rows, in the index's order."""
     types = data.draw(st.lists(st.sampled_from([INT, TEXT, DOUBLE, DATE, NUMERIC]), min_size=1, max_size=3))
     columns = tuple(Column(number, f"c{number}", type_) for number, type_ in enumerate(types, 1))
@@ -155,7 +155,7 @@ def test_bounds_leave_nulls_out(is_descending: bool, nulls_first: bool) -> None:
     assert sum(start <= key < stop for start, stop in [keys.range((2, None))] for key in stored) == 1
 
 
-def test_successors() -> None:
+def test_after_gives_the_first_key_behind_a_prefix() -> None:
     assert after(b"\0\1") == b"\0\2"
     assert after(b"\0\1\xff\xff") == b"\0\2"
 
@@ -164,12 +164,12 @@ def test_successors() -> None:
     (("a",), 1), (("b", 0), "x"), (("b", 5), None), (("b", -1, "c"), [1, 2]), (("d",), None), (("a", "b"), None),
     (("e", "c"), [3, 4, 5]), (("n",), None), ((), None),
 ])
-def test_paths(path: tuple[Any, ...], value: Any) -> None:
+def test_a_path_reads_one_value_of_a_document(path: tuple[Any, ...], value: Any) -> None:
     document = {"a": 1, "b": ["x", {"c": [1, 2]}], "e": [{"c": 3}, {"c": [4, 5]}, 6], "n": None}
     assert value_at(document, path) == (document if path == () else value)
 
 
-def test_too_many_entries() -> None:
+def test_too_many_index_entries_are_refused() -> None:
     columns = (Column(1, "a", array(INT)), Column(2, "b", array(INT)))
     index = Index(9, "i", (IndexColumn(1), IndexColumn(2)), is_multi_key=True)
     layout = TableLayout(Table(8, 2, "t", columns, (0,), (1, 2), 3, indexes=(index,)))

@@ -282,7 +282,8 @@ def check_days(house: House, table: int, other_count: int) -> None:
 
 @KINDS
 @pytest.mark.parametrize("is_descending", [False, True])
-def test_what_is_removed(house: House, type_: Type, convert: Convert, is_descending: bool) -> None:
+def test_the_sweeper_removes_exactly_the_expired_rows(house: House, type_: Type, convert: Convert,
+                                                      is_descending: bool) -> None:
     table = house.table("t", {"id": INT, "at": type_, "a": INT}, key=["id"])
     house.index(table, 3)
     house.insert(table, *((n, convert(NOON + (n - 5) * DAY), n % 2) for n in range(10)), (100, None, 1))
@@ -291,7 +292,7 @@ def test_what_is_removed(house: House, type_: Type, convert: Convert, is_descend
 
 
 @KINDS
-def test_documents(house: House, type_: Type, convert: Convert) -> None:
+def test_only_moments_make_a_document_expire(house: House, type_: Type, convert: Convert) -> None:
     """A field may be anything; only moments make a row go."""
     table = house.change(lambda catalog: definition.create_table(catalog, PUBLIC_ID, definition.collection("t")))
     house.index(table, IndexColumn(2, path=("at",)), ttl_s=DAY.total_seconds(), is_multi_key=True)
@@ -358,7 +359,8 @@ def test_who_gives_a_row_more_time_keeps_it(house: House, monkeypatch: pytest.Mo
     (Action.NO_ACTION, [(1, 1)], 1), (Action.RESTRICT, [(1, 1)], 1), (Action.CASCADE, [], 0),
     (Action.SET_NULL, [(1, None)], 0)])
 @pytest.mark.parametrize("is_deferred", [False, True])
-def test_foreign_keys(house: House, action: Action, children: Any, kept: int, is_deferred: bool) -> None:
+def test_the_sweeper_obeys_foreign_keys(house: House, action: Action, children: Any, kept: int,
+                                        is_deferred: bool) -> None:
     parent = house.table("p", {"id": INT, "at": TIMESTAMPTZ}, key=["id"])
     child = house.table("c", {"id": INT, "p": INT}, ForeignKeyDefinition(
         ("p",), parent, on_delete=action, is_deferrable=is_deferred, is_deferred=is_deferred), key=["id"])
@@ -402,7 +404,7 @@ def test_a_row_that_is_alive_is_never_removed(house: House) -> None:
     assert [row[0] for row in house.rows(table)] == [1]
 
 
-def test_the_thread_sweeps(opened: Any) -> None:
+def test_the_upkeep_thread_sweeps_after_opening(opened: Any) -> None:
     """Also after opening, when no statement has loaded anything yet."""
     db = opened(sweep_interval_s=0)
     house = House(db)
@@ -420,7 +422,7 @@ def test_the_thread_sweeps(opened: Any) -> None:
     assert [row[0] for row in house.rows(table)] == [2]
 
 
-def test_never(opened: Any) -> None:
+def test_sweeping_can_be_switched_off(opened: Any) -> None:
     db = opened(sweep_interval_s=0)
     upkeep_of = db.queries.upkeep
     assert not upkeep_of._is_sweep_due

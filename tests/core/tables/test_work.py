@@ -96,7 +96,7 @@ def test_a_new_column_with_a_value_for_each_row(house: House, numbers: int) -> N
     assert [row[3:] for row in house.rows(numbers)] == [(n + 1, n < 5) for n in range(20)]
 
 
-def test_another_primary_key(house: House) -> None:
+def test_a_new_primary_key_reorders_and_checks_the_rows(house: House) -> None:
     table = house.table("t", {"a": INT, "b": INT})
     house.index(table, 2)
     house.insert(table, (3, 1), (1, 2), (2, 3))

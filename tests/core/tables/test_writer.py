@@ -60,7 +60,7 @@ def test_key_values_keep_their_form(house: House) -> None:
     assert [tuple(map(str, row)) for row in house.rows(table)] == [("1.50", "a  ", "1"), ("NaN", "b  ", "2")]
 
 
-def test_not_null(house: House) -> None:
+def test_null_is_refused_in_a_not_null_column(house: House) -> None:
     table = house.table("t", {"id": INT, "a": {"type": INT, "is_nullable": False}}, key=["id"])
     with pytest.raises(NotNullViolation, match='null value in column "a" of relation "t" violates not-null') as caught:
         house.insert(table, (1, None))
@@ -74,7 +74,7 @@ def test_not_null(house: House) -> None:
     assert house.rows(table) == [(1, 1)]
 
 
-def test_check_passes_null(house: House) -> None:
+def test_a_check_refuses_false_and_passes_null(house: House) -> None:
     check = CheckDefinition(stored(call(">", column(2), literal(0))), "positive")
     table = house.table("t", {"id": INT, "a": INT}, check, key=["id"])
     house.insert(table, (1, None), (2, 1))
@@ -96,7 +96,7 @@ def test_defaults_identity_and_generated_columns(house: House) -> None:
     assert house.rows(table) == [(1, 7, None, None), (2, 7, 4, True), (50, None, 9, True)]
 
 
-def test_duplicate_keys(house: House, item: int) -> None:
+def test_duplicate_keys_are_refused_by_name(house: House, item: int) -> None:
     house.insert(item, (1, "a", 1, None))
     with pytest.raises(UniqueViolation, match='duplicate key value violates unique constraint "item_pkey"') as caught:
         house.insert(item, (1, "b", 1, None))
@@ -128,7 +128,7 @@ def test_finding_by_an_index(house: House, item: int) -> None:
         transaction.rollback()
 
 
-def test_nulls_not_distinct(house: House) -> None:
+def test_nulls_not_distinct_refuses_a_second_null(house: House) -> None:
     table = house.table("t", {"id": INT, "a": INT}, KeyDefinition(("a",), nulls_distinct=False), key=["id"])
     house.insert(table, (1, None))
     with pytest.raises(UniqueViolation):
@@ -181,7 +181,7 @@ def test_rollback_of_one_statement(house: House, item: int) -> None:
 
 # ---- kinds of indexes
 
-def test_partial_unique_index(house: House) -> None:
+def test_a_partial_unique_index_checks_only_its_rows(house: House) -> None:
     table = house.table("t", {"id": INT, "a": INT, "live": INT}, key=["id"])
     house.index(table, 2, is_unique=True, predicate=stored(call("=", column(3), literal(1))))
     house.insert(table, (1, 5, 1), (2, 5, 0), (3, 5, None))
@@ -204,7 +204,7 @@ def test_an_entry_that_does_not_change(house: House) -> None:
         house.insert(table, (2, 5, 1))
 
 
-def test_paths_and_arrays(house: House) -> None:
+def test_paths_and_arrays_get_their_index_entries(house: House) -> None:
     table = house.table("t", {"id": INT, "doc": JSON, "tags": array(TEXT)}, key=["id"])
     house.index(table, IndexColumn(2, path=("a", "b")))
     house.index(table, IndexColumn(2, path=("list", "x")), is_multi_key=True)
@@ -248,7 +248,7 @@ def test_only_rows_of_a_partial_index_expire(house: House) -> None:
     assert [row[0] for row in house.rows(table)] == [2, 3]
 
 
-def test_truncate(house: House, item: int) -> None:
+def test_truncate_removes_all_rows(house: House, item: int) -> None:
     house.insert(item, (1, "a", 1, None), (2, "b", 2, None))
     with house.transaction() as rows:
         rows.clear(rows.layout(item))

@@ -1,5 +1,5 @@
 """Casts of values: results and SQLSTATEs are PostgreSQL 15's, taken from a running server; what differs on purpose is
-in test_differences."""
+in a test of their own."""
 from __future__ import annotations
 
 import datetime
@@ -79,7 +79,7 @@ def outcome(value: Any, source: Type, target: Type, is_explicit: bool = True) ->
     ('{"bb":1,"a":2,"a":3,"d":1.50,"c":1e3}', JSON, '{"a": 3, "c": 1000, "d": 1.50, "bb": 1}'),
     ("01", JSON, "22P02"), ("NaN", JSON, "22P02"), ("null", JSON, "null"), ("-0.0", JSON, "0.0"), ("", JSON, "22P02"),
 ])
-def test_text_is_read(text: str, target: Type, expected: str) -> None:
+def test_texts_are_read_as_postgresql_reads_them(text: str, target: Type, expected: str) -> None:
     assert outcome(text, TEXT, target) == expected
 
 
@@ -94,7 +94,7 @@ def test_text_is_read(text: str, target: Type, expected: str) -> None:
     ("2000-02-29", "2000-02-29"), ("", "22007"), ("abc", "22007"), ("1999", "22007"), ("1999-01-08 BC", "22008"),
     ("10000-01-01", "22008"), ("infinity", "infinity"), ("-Infinity", "-infinity"), ("infinity 1", "22007"),
 ])
-def test_dates(text: str, expected: str) -> None:
+def test_dates_are_read_in_each_spelling(text: str, expected: str) -> None:
     assert outcome(text, TEXT, DATE) == expected
 
 
@@ -108,7 +108,7 @@ def test_dates(text: str, expected: str) -> None:
     ("2004-10-19 25:00", "22008"), ("2004-10-19 10:23 nowhere/x", "22023"), ("2004-10-19 10:23:54.123456789",
                                                                              "2004-10-19 10:23:54.123457+02"),
 ])
-def test_moments(text: str, expected: str) -> None:
+def test_moments_are_read_in_each_spelling(text: str, expected: str) -> None:
     assert outcome(text, TEXT, TIMESTAMPTZ) == expected
 
 
@@ -124,7 +124,7 @@ def test_moments(text: str, expected: str) -> None:
     ("1 foo", "22007"),
     ("", "22007"), ("1 day 1 day", "22007"), ("99999999999 years", "22008"), ("1 mon -1 day", "1 mon -1 days"),
 ])
-def test_intervals(text: str, expected: str) -> None:
+def test_intervals_are_read_in_each_spelling(text: str, expected: str) -> None:
     assert outcome(text, TEXT, INTERVAL) == expected
 
 
@@ -147,11 +147,11 @@ def test_intervals(text: str, expected: str) -> None:
     ("abc  ", char(5), TEXT, "abc"), ("a", TEXT, char(3), "a  "), (5, ANY, TEXT, "5"), ("5", ANY, INT, "5"),
     ({"b": 1, "a": [None]}, ANY, TEXT, '{"a": [null], "b": 1}'),
 ])
-def test_between_types(value: Any, source: Type, target: Type, expected: str) -> None:
+def test_casts_between_types_give_postgresqls_results(value: Any, source: Type, target: Type, expected: str) -> None:
     assert outcome(value, source, target) == expected
 
 
-def test_declared_lengths() -> None:
+def test_declared_lengths_cut_or_refuse() -> None:
     assert cast("abcdef", TEXT, varchar(3), True) == "abc"
     assert cast("abc   ", TEXT, varchar(3), False) == "abc"               # blanks too many are no error
     assert outcome("abcdef", TEXT, varchar(3), False) == "22001"
@@ -167,7 +167,7 @@ def test_none_stays_none() -> None:
         assert cast(None, source, target) is None
 
 
-def test_messages() -> None:
+def test_failed_casts_have_postgresqls_messages() -> None:
     for value, target, message in (("abc", INT, 'invalid input syntax for type integer: "abc"'),
                                    ("99999", SMALLINT, 'value "99999" is out of range for type smallint'),
                                    ("x", TIMESTAMP, 'invalid input syntax for type timestamp: "x"'),
@@ -177,18 +177,18 @@ def test_messages() -> None:
         assert str(caught.value) == message
 
 
-def test_zeros_of_numerics() -> None:
+def test_numerics_keep_their_trailing_zeros() -> None:
     assert outcome("1.50", TEXT, NUMERIC) == "1.50"
     assert outcome("1.5", TEXT, decimal(5, 2)) == "1.50"
 
 
-def test_differences() -> None:
+def test_hour_24_and_other_lower_bounds_of_arrays_are_refused() -> None:
     """Where we are not PostgreSQL: the range of Python's moments, arrays that begin with 2."""
     assert outcome("24:00:00", TEXT, TIME) == "22008"
     assert outcome("[2:3]={1,2}", TEXT, array(INT)) == "0A000"
 
 
-def test_texts_of_values() -> None:
+def test_values_are_written_as_postgresql_writes_them() -> None:
     assert to_text(True, BOOL) == "true" and output_text(True, BOOL) == "t"
     assert to_text(b"\x01\xff", BYTES) == "\\x01ff"
     assert to_text(["a\u00a0b", "a b"], array(TEXT)) == '{a\u00a0b,"a b"}'
@@ -211,13 +211,13 @@ DOCUMENTS = st.recursive(st.one_of(st.none(), st.booleans(), st.integers(), TEXT
 
 
 @given(DOCUMENTS)
-def test_documents_come_back(document: Any) -> None:
+def test_documents_survive_a_cast_to_text(document: Any) -> None:
     expected = JSON_NULL if document is None else document
     assert read_json(write_json(document)) == expected
 
 
 @given(st.floats(), st.sampled_from([32, 64]))
-def test_floats_come_back(value: float, bits: int) -> None:
+def test_floats_survive_a_cast_to_text(value: float, bits: int) -> None:
     type_ = REAL if bits == 32 else DOUBLE
     if bits == 32:
         try:
@@ -229,23 +229,23 @@ def test_floats_come_back(value: float, bits: int) -> None:
 
 
 @given(st.binary())
-def test_bytes_come_back(value: bytes) -> None:
+def test_bytes_survive_a_cast_to_text(value: bytes) -> None:
     assert read_bytes(to_text(value, BYTES)) == value
 
 
 @given(st.lists(st.none() | st.text(st.characters(codec="utf-8")), max_size=5))
-def test_arrays_come_back(value: list[str | None]) -> None:
+def test_arrays_survive_a_cast_to_text(value: list[str | None]) -> None:
     assert cast(to_text(value, array(TEXT)), TEXT, array(TEXT)) == value
 
 
 @given(st.builds(Interval, st.integers(-2**31 + 1, 2**31 - 1), st.integers(-2**31 + 1, 2**31 - 1),
                  st.integers(-10**17, 10**17)))
-def test_intervals_come_back(value: Interval) -> None:
+def test_intervals_survive_a_cast_to_text(value: Interval) -> None:
     assert cast(to_text(value, INTERVAL), TEXT, INTERVAL) == value
 
 
 @given(st.datetimes(datetime.datetime(1, 1, 3), datetime.datetime(9999, 12, 29)))
-def test_moments_come_back(value: datetime.datetime) -> None:
+def test_moments_survive_a_cast_to_text(value: datetime.datetime) -> None:
     with context.use(BERLIN):
         assert cast(to_text(value, TIMESTAMP), TEXT, TIMESTAMP) == value
         moment = value.replace(tzinfo=datetime.UTC)

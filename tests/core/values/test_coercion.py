@@ -53,7 +53,7 @@ ALL = [ANY, BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NUMERIC, REA
     (array(INT), array(BIGINT), I), (array(BIGINT), array(INT), A), (array(INT), INT, None),
     (INT, ANY, I), (ANY, INT, A), (ANY, JSON, A), (decimal(10, 2), decimal(3, 1), I),
 ])
-def test_contexts(source: Type, target: Type, least: Context | None) -> None:
+def test_a_cast_is_allowed_from_its_least_context_on(source: Type, target: Type, least: Context | None) -> None:
     assert [can_cast(source, target, context) for context in Context] == [
         least is not None and context >= least for context in Context]
 
@@ -68,7 +68,7 @@ def test_contexts(source: Type, target: Type, least: Context | None) -> None:
     ([INT, TEXT], None), ([INT, BOOL], None), ([DATE, INTERVAL], None), ([TIME, DATE], None), ([JSON, INT], None),
     ([array(INT), array(BIGINT)], array(BIGINT)), ([array(INT), INT], None), ([ANY, INT], ANY),
 ])
-def test_common_types(types: list[Type], expected: Type | None) -> None:
+def test_the_common_type_does_not_depend_on_order(types: list[Type], expected: Type | None) -> None:
     assert common_type(types) == expected
     assert common_type(reversed(types)) == expected
 
@@ -81,7 +81,7 @@ def test_a_common_type_takes_both(a: Type, b: Type) -> None:
         assert all(same_shape(given, found) or can_cast(given, found, I) for given in (a, b))
 
 
-def test_the_numeric_tower() -> None:
+def test_nearer_types_are_cheaper_to_reach() -> None:
     tower = [SMALLINT, INT, BIGINT, NUMERIC, REAL, DOUBLE]
     for number, source in enumerate(tower):
         steps = [distance(source, target) for target in tower[number:]]
@@ -111,7 +111,8 @@ def test_digits_of_sums_and_products() -> None:
     (varchar(3),), TEXT),
     ("=", (DATE, TIMESTAMPTZ), (TIMESTAMPTZ,) * 2, BOOL),
 ])
-def test_resolution(name: str, types: tuple[Type, ...], arguments: tuple[Type, ...], result: Type) -> None:
+def test_a_call_resolves_to_postgresqls_overload(name: str, types: tuple[Type, ...], arguments: tuple[Type, ...],
+                                                 result: Type) -> None:
     found = registry.resolve(name, types)
     assert [coercion.without_parameters(t) if name == "max" else t for t in found.arguments] == [
         coercion.without_parameters(t) if name == "max" else t for t in arguments]
@@ -126,8 +127,8 @@ def test_resolution(name: str, types: tuple[Type, ...], arguments: tuple[Type, .
     (True, True),
                                                                                   (TEXT, TEXT)),
 ])
-def test_untyped_literals(name: str, types: tuple[Type, ...], untyped: tuple[bool, ...],
-                          arguments: tuple[Type, ...]) -> None:
+def test_an_untyped_literal_takes_the_other_arguments_type(
+        name: str, types: tuple[Type, ...], untyped: tuple[bool, ...], arguments: tuple[Type, ...]) -> None:
     assert registry.resolve(name, types, untyped=untyped).arguments == arguments
 
 

@@ -36,13 +36,13 @@ def test_it_stays_what_it_is(value: datetime.date) -> None:
         value - value
 
 
-def test_its_order() -> None:
+def test_infinities_sort_around_all_other_values() -> None:
     days = [ALL[1], datetime.date.min, datetime.date.max, ALL[0]]
     assert sorted([days[3], days[0], days[2], days[1]]) == days
     assert days[2] != days[3] and days[2] < days[3] and not days[3] < days[2]
 
 
-def test_rows(sql: SqlSession) -> None:
+def test_infinities_are_stored_and_read_back(sql: SqlSession) -> None:
     sql.execute("INSERT INTO price (id, at) VALUES (1, '-infinity'), (2, now())")
     (_, until, at), _ = sql.execute("SELECT * FROM price ORDER BY id").fetchall()
     assert (until, at, str(until), until.year) == (ALL[0], ALL[5], "infinity", 9999)

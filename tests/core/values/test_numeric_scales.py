@@ -43,7 +43,7 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
-def test_constants(sql: SqlSession) -> None:
+def test_constants_keep_their_scale(sql: SqlSession) -> None:
     wanted = dict(item.strip().split(" -> ") for item in CONSTANTS.strip().replace("\n", ";").split(";"))
     found = {}
     for expression in wanted:
@@ -54,7 +54,7 @@ def test_constants(sql: SqlSession) -> None:
 
 
 @pytest.mark.parametrize(("query", "rows"), ROWS)
-def test_rows(sql: SqlSession, query: str, rows: list[tuple[str, ...]]) -> None:
+def test_queries_keep_the_scale_of_numerics(sql: SqlSession, query: str, rows: list[tuple[str, ...]]) -> None:
     assert sql.execute(query).fetchall() == rows
 
 

@@ -41,7 +41,7 @@ def test_the_order_of_addresses() -> None:
     assert [address_of_key(address_key(text)) for text in addresses] == addresses
 
 
-def test_addresses_of_programs(sql: SqlSession) -> None:
+def test_addresses_are_taken_as_parameters_or_refused(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE host (ip inet PRIMARY KEY)")
     for number in range(3):
         sql.execute("INSERT INTO host VALUES (?)", [ipaddress.ip_address(f"10.0.0.{number}")])
@@ -50,7 +50,7 @@ def test_addresses_of_programs(sql: SqlSession) -> None:
         sql.execute("INSERT INTO host VALUES (?)", ["10.0.0.256"])
 
 
-def test_values_of_programs(sql: SqlSession) -> None:
+def test_zoned_times_and_bits_are_taken_as_parameters(sql: SqlSession) -> None:
     moment = datetime.time(7, 8, 9, 5, tzinfo=WEST)
     sql.execute("INSERT INTO t VALUES (1, ?, '101')", [moment])
     sql.execute_many("INSERT INTO t VALUES (?, ?, ?)", [(2, moment, "110"), (3, None, None), (4, "10:00+01", "000")])
@@ -61,7 +61,7 @@ def test_values_of_programs(sql: SqlSession) -> None:
 
 
 @pytest.mark.parametrize("executor", ["row", "vector"])
-def test_both_executors(sql: SqlSession, executor: str) -> None:
+def test_both_executors_order_and_aggregate_alike(sql: SqlSession, executor: str) -> None:
     rows = [(number, text, f"{number:03b}") for number, text in enumerate(reversed(TIMES))]
     sql.execute_many("INSERT INTO t VALUES (?, ?, ?)", rows)
     sql.session.only_executor = executor
@@ -76,7 +76,7 @@ def test_they_are_no_texts(sql: SqlSession) -> None:
             sql.execute(f"SELECT {text} FROM t")
 
 
-def test_stored_and_sent() -> None:
+def test_the_stored_bytes_of_a_form_stay_the_same() -> None:
     """As docs/formats-catalog.md has it; written by the first version with such types."""
     column = Column(2, "b", Type(Kind.TEXT, length=3, form="bit"))
     assert decode(bytes.fromhex(STORED), Column) == column and encode(column).hex() == STORED

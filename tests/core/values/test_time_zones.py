@@ -40,7 +40,7 @@ def value(sql: SqlSession, text: str, *parameters: Any) -> Any:
     ("'EST5EDT'", "EST5EDT", "07:00:00"), ("'utc'", "UTC", "12:00:00"), ("DEFAULT", "UTC", "12:00:00"),
     ("LOCAL", "UTC", "12:00:00"),
 ])
-def test_set_time_zone(sql: SqlSession, zone: str, shown: str, noon: str) -> None:
+def test_set_time_zone_takes_each_spelling(sql: SqlSession, zone: str, shown: str, noon: str) -> None:
     sql.execute(f"SET TIME ZONE {zone}")
     assert value(sql, "SHOW TIME ZONE") == shown
     for executor in ("row", "vector"):
@@ -60,7 +60,7 @@ def test_zones_that_are_none(sql: SqlSession, zone: str) -> None:
     ("MSK", "2020-07-01 13:00:00"), ("PDT", "2020-07-01 03:00:00"), ("us/pacific", "2020-07-01 03:00:00"),
     ("+20:00", "2020-06-30 14:00:00"), ("5", "2020-07-01 05:00:00"), ("utc+3", "2020-07-01 07:00:00"),
 ])
-def test_at_time_zone(sql: SqlSession, zone: str, shown: str) -> None:
+def test_at_time_zone_takes_abbreviations(sql: SqlSession, zone: str, shown: str) -> None:
     assert value(sql, f"SELECT (timestamptz '2020-07-01 10:00+00' AT TIME ZONE '{zone}')::text") == shown
 
 
@@ -106,7 +106,7 @@ def test_now_is_another_moment_each_time(sql: SqlSession, text: str) -> None:
     assert value(sql, f"SELECT {text}") < value(sql, f"SELECT {text}") < value(sql, f"SELECT {text}")
 
 
-def test_lists_of_zones(sql: SqlSession) -> None:
+def test_the_catalog_lists_zones_and_abbreviations(sql: SqlSession) -> None:
     found = sql.execute("SELECT name, abbrev, utc_offset::text, is_dst FROM pg_timezone_names "
                         "WHERE name IN ('Asia/Tokyo', 'UTC') ORDER BY name").fetchall()
     assert found == [("Asia/Tokyo", "JST", "09:00:00", False), ("UTC", "UTC", "00:00:00", False)]

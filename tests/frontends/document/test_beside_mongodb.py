@@ -21,7 +21,7 @@ def real(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
         yield client
 
 
-def test_answers_are_equal(client: Any, real: Any) -> None:
+def test_random_calls_give_mongodbs_answers(client: Any, real: Any) -> None:
     different, failures = [], 0
     for seed in SEEDS:
         databases = load(client, seed), load(real, seed)

@@ -73,7 +73,7 @@ def test_only_the_same_command_is_known(server: NodeServer) -> None:
     assert known.answer_at_once(message({"_id": 5}, projection={"a": 1})) is None
 
 
-def test_changes_are_seen(server: NodeServer) -> None:
+def test_a_cached_find_sees_changes(server: NodeServer) -> None:
     known, items = connected(server), server.database.collection("item")
 
     def found() -> Any:

@@ -44,7 +44,8 @@ def people() -> Iterator[Any]:
     (ACCENTS, {"name": {"$regex": "^a"}}, ["ada", "adá"]), (ACCENTS, {"name": re.compile("^B")}, ["Bob"]),
     (ACCENTS, {"tags": "bob", "name": Regex("^b")}, ["bob"]), (ACCENTS, {"name": "nobody"}, []), (ACCENTS, {}, NAMES),
     ({"locale": "de", "strength": 1, "numericOrdering": True}, {"name": "0009"}, ["9"])])
-def test_a_filter(people: Any, options: dict[str, Any], filter_: dict[str, Any], names: list[str]) -> None:
+def test_a_filter_compares_by_its_collation(people: Any, options: dict[str, Any], filter_: dict[str, Any],
+                                            names: list[str]) -> None:
     assert [one["name"] for one in people.find(filter_, collation=options)] == names
     assert people.count_documents(filter_, collation=options) == len(names)
     assert people.find_one(filter_, {"_id": 0, "name": 1}, collation=Collation(**options)) == (
@@ -56,7 +57,8 @@ def test_a_filter(people: Any, options: dict[str, Any], filter_: dict[str, Any],
     (ACCENTS, ["_x", "10", "9", "Ada", "ada", "ADA", "adá", "Bob", "bob", "élan", "eland", "Zoë"]),
     ({"locale": "en", "numericOrdering": True}, ["_x", "9", "10", "ada", "Ada", "ADA", "adá", "bob", "Bob", "élan",
                                                  "eland", "Zoë"])])
-def test_a_sort(people: Any, options: dict[str, Any], names: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_sort_follows_its_collation(people: Any, options: dict[str, Any], names: list[str],
+                                      monkeypatch: pytest.MonkeyPatch) -> None:
     assert [one["name"] for one in people.find().sort("name").collation(options)] == names
     assert [one["name"] for one in people.find().sort("name").skip(2).limit(3).collation(options)] == names[2:5]
     monkeypatch.setattr(collation, "TEXTS_MAX", 1)
@@ -71,12 +73,12 @@ def test_a_language_has_its_order(people: Any) -> None:
         assert [one["_id"] for one in words.find().sort("_id", 1).collation({"locale": locale})] == order
 
 
-def test_distinct_values(people: Any) -> None:
+def test_distinct_merges_values_by_its_collation(people: Any) -> None:
     assert people.distinct("name", collation=LETTERS) == ["_x", "10", "9", "Ada", "Bob", "élan", "eland", "Zoë"]
     assert people.find({"name": "bob"}).collation(ACCENTS).distinct("name") == ["Bob"]
 
 
-def test_changes(people: Any) -> None:
+def test_changes_match_by_their_collation(people: Any) -> None:
     item = people.database.collection("item")
     item.insert_many([{"_id": number, "name": name, "list": [{"name": name}]} for number, name in enumerate(NAMES[:6])])
     assert item.update_one({"name": "BOB"}, {"$set": {"x": 1}}, collation=ACCENTS).modified_count == 1
@@ -108,7 +110,7 @@ def test_what_is_not_there_is_an_error(people: Any, call: Any) -> None:
 
 @pytest.mark.parametrize("options", [{"locale": "xx"}, {"locale": "icu_noaccent"}, {"strength": 1},
                                      {"locale": "en", "strength": 6}, {"locale": "en", "nope": 1}])
-def test_what_is_wrong(people: Any, options: dict[str, Any]) -> None:
+def test_wrong_collations_are_refused(people: Any, options: dict[str, Any]) -> None:
     with pytest.raises(BadValue):
         people.find({"name": "a"}, collation=options).to_list()
 

@@ -414,7 +414,7 @@ def test_moments_that_are_given_have_milliseconds_as_those_stored(db: phantomdb.
     assert events.update_one({}, {"$pull": {"all": moment}}).modified_count == 1
 
 
-def test_pipelines_within_pipelines(db: phantomdb.Database) -> None:
+def test_nested_pipelines_are_compiled_once(db: phantomdb.Database) -> None:
     """Each is compiled once: with 25 levels even twice would take for ever."""
     one = db.collection("one")
     one.insert_one({"_id": 1})

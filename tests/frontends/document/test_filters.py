@@ -157,7 +157,7 @@ INVENTORY = [
         ({"qty": {"$lt": float("nan")}}, []),
     ],
 )
-def test_documented(filter_: dict[str, Any], ids: list[int]) -> None:
+def test_documented_examples_select_their_documents(filter_: dict[str, Any], ids: list[int]) -> None:
     compiled = compile_filter(filter_)
     assert [document["_id"] for document in INVENTORY if compiled.matches(document)] == ids
     assert compiled.matcher.select([values.encode(document) for document in INVENTORY]) == [id_ - 1 for id_ in ids]
@@ -208,7 +208,7 @@ def test_documented(filter_: dict[str, Any], ids: list[int]) -> None:
         ({"$jsonSchema": {"nope": 1}}, 9, "nope"),
     ],
 )
-def test_errors(filter_: dict[str, Any], number: int, text: str) -> None:
+def test_wrong_filters_have_mongodbs_codes(filter_: dict[str, Any], number: int, text: str) -> None:
     with pytest.raises(DocumentError) as caught:
         compile_filter(filter_)
     assert caught.value.code == number
@@ -229,7 +229,7 @@ def test_errors_are_both_of_pymongo_and_ours() -> None:
 
 
 @pytest.mark.parametrize("filter_", [1, "x", [{"a": 1}]])
-def test_no_filter(filter_: Any) -> None:
+def test_a_filter_must_be_a_mapping(filter_: Any) -> None:
     with pytest.raises(TypeError):
         compile_filter(filter_)
 
@@ -353,7 +353,7 @@ def test_matcher_equals_mongomock(document: dict[str, Any], filter_: dict[str, A
         ({"a.2": 9}, 2),
     ],
 )
-def test_position(filter_: dict[str, Any], position: int | None) -> None:
+def test_a_match_tells_its_position_in_the_array(filter_: dict[str, Any], position: int | None) -> None:
     document = {"a": [5, 7, 9], "b": [{"x": 1}, {"x": 2, "y": 3}], "n": 1}
     assert compile_filter(filter_).position(document) == position
 
@@ -400,7 +400,7 @@ def test_an_id_kept_apart() -> None:
         ({"a": {"$gt": {"x": 1}}}, []),
     ],
 )
-def test_conjuncts(filter_: dict[str, Any], conjuncts: list[tuple[Any, ...]]) -> None:
+def test_a_filter_is_split_into_conjuncts(filter_: dict[str, Any], conjuncts: list[tuple[Any, ...]]) -> None:
     assert list(compile_filter(filter_).conjuncts) == [Conjunct(*conjunct) for conjunct in conjuncts]
 
 
@@ -454,12 +454,12 @@ def test_damaged_documents_never_crash() -> None:
 @pytest.mark.parametrize(
     "tree", [("nope",), ("eq", ("a",), b""), ("eq", ("a",), b"\xff"), ("eq", ("a",)), ("in", ("a",), [b"x"]), ()]
 )
-def test_no_tree(tree: Any) -> None:
+def test_a_malformed_matcher_tree_is_refused(tree: Any) -> None:
     with pytest.raises((KeyError, TypeError, ValueError, IndexError)):
         Matcher(tree)
 
 
-def test_depth() -> None:
+def test_too_deep_filters_are_refused() -> None:
     deep: Any = {"a": 1}
     for _ in range(140):
         deep = {"$and": [deep]}

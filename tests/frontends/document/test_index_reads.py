@@ -59,7 +59,7 @@ def db() -> Iterator[phantomdb.Database]:
     ({"$expr": {"$gt": ["$price", 690]}}, 10), ({"$expr": {"$in": ["$price", [1, 2]]}}, 2),
     ({"$expr": {"$and": [{"$gte": ["$price", 10]}, {"$lt": ["$price", 12]}]}}, 3),
     ({"$expr": {"$gt": ["$odd", 640]}}, COUNT), ({"$expr": {"$lte": ["$odd", 3]}}, COUNT)])
-def test_a_filter_reads(db: phantomdb.Database, filter_: Any, most: int) -> None:
+def test_a_filter_reads_only_what_its_index_selects(db: phantomdb.Database, filter_: Any, most: int) -> None:
     part, plain = db.collection("part"), db.collection("plain")
     wanted = [document["_id"] for document in plain.find(filter_)]
     assert sorted(document["_id"] for document in part.find(filter_)) == wanted
@@ -102,7 +102,8 @@ LAST_SALE = {"$lookup": {"from": "sale", "let": {"who": "$buyer"}, "as": "last",
     ([{"$sort": {"price": 1}}, {"$set": {"x": 1}}, LAST_SALE, {"$skip": 1}, {"$limit": 2}], 3),
     ([{"$sort": {"price": 1}}, {"$limit": 3}, {"$match": {"price": 700}}], 3),
     ([{"$limit": 3}, {"$match": {"_id": 5}}], COUNT)])
-def test_a_pipeline_reads(db: phantomdb.Database, pipeline: Any, most: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_later_match_still_uses_an_index(db: phantomdb.Database, pipeline: Any, most: int,
+                                           monkeypatch: pytest.MonkeyPatch) -> None:
     """A condition behind stages that do not touch it is as good as one at the beginning."""
     read: list[Any] = []
     documents_of = Aggregation._documents

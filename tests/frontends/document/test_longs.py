@@ -51,7 +51,7 @@ def test_a_long_is_stored_and_found(item: Any) -> None:
     (5, {"$set": {"n": Int64(5)}}, Int64(5)), (Int64(5), {"$set": {"other": 1}}, Int64(5)),
     (Int64(5), [{"$set": {"n": {"$mod": [{"$abs": "$n"}, 2]}}}], Int64(1)),
     (5, [{"$set": {"n": {"$toLong": "$n"}}}], Int64(5)), (Int64(5), [{"$set": {"n": {"$toInt": "$n"}}}], 5)])
-def test_updates(item: Any, old: int, update: Any, new: float) -> None:
+def test_updates_keep_a_long_a_long(item: Any, old: int, update: Any, new: float) -> None:
     item.insert_many([{"_id": 1, "n": old}, {"_id": 2, "n": old}])
     for identity in (1, 2):
         assert item.update_one({"_id": identity}, update).modified_count == 1

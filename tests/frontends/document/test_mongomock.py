@@ -66,7 +66,7 @@ def outcome(collection: Any, name: str, arguments: tuple[Any, ...], named: dict[
 
 @settings(max_examples=30, deadline=None)
 @given(st.lists(CALLS, max_size=12))
-def test_equal_results(calls: list[tuple[str, tuple[Any, ...], dict[str, Any]]]) -> None:
+def test_random_calls_give_mongomocks_results(calls: list[tuple[str, tuple[Any, ...], dict[str, Any]]]) -> None:
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
         ours, theirs = db.collection("c"), mongomock.MongoClient().db.c
         for name, arguments, named in calls:

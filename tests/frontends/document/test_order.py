@@ -37,7 +37,7 @@ def test_bytes_and_objects_have_one_order(a: Any, b: Any) -> None:
     ([1, 2], [1, 3]), ([1], [1, 0]), (2**53, float(2**53 + 2)), (0.1, Decimal128("0.11")), (Decimal128("0.1"), 0.1),
     (Decimal128("1E+6000"), float("inf")), ("a\U00010000", "b"), ("￿", "\U00010000"),
 ])
-def test_order(less: Any, more: Any) -> None:
+def test_values_sort_in_mongodbs_order(less: Any, more: Any) -> None:
     assert document_order.compare(values.encode(less), values.encode(more)) == -1
     assert values.order_key(less) < values.order_key(more)
 
@@ -49,14 +49,14 @@ def test_order(less: Any, more: Any) -> None:
     (datetime.datetime(2024, 1, 1, 12, tzinfo=datetime.timezone(datetime.timedelta(hours=2))),
      datetime.datetime(2024, 1, 1, 10)),
 ])
-def test_equal(a: Any, b: Any) -> None:
+def test_equal_numbers_compare_equal_in_both_forms(a: Any, b: Any) -> None:
     assert values.equal(a, b)
     assert document_order.compare(values.encode(a), values.encode(b)) == 0
 
 
 @given(documents(BSON_LEAVES))
 @settings(deadline=None)
-def test_round_trip(value: Any) -> None:
+def test_a_decoded_value_equals_the_encoded_one(value: Any) -> None:
     back = values.decode_value(values.encode(value))
     assert values.equal(back, value)
 
@@ -89,7 +89,7 @@ def test_core_loads_the_classes_when_it_reads_the_first() -> None:
 
 @given(ONLY_IN_DOCUMENTS | documents(BSON_LEAVES), documents(BSON_LEAVES))
 @settings(deadline=None)
-def test_keys(a: Any, b: Any) -> None:
+def test_a_decoded_value_makes_the_same_key(a: Any, b: Any) -> None:
     codec = key_tuple.KeyCodec([(Kind.ANY, False, True), (Kind.ANY, True, False)])
     if a is None or b is None:
         return
@@ -111,7 +111,7 @@ def test_keys_have_the_order_of_values(a: Any, b: Any) -> None:
     (MinKey(), '"MinKey"'), (MaxKey(), '"MaxKey"'), (Timestamp(7, 2), '"7:2"'), (Binary(b"\x01", 9), r'"\\x01"'),
     (Code("f()"), '"f()"'),
 ])
-def test_json_text(value: Any, text: str) -> None:
+def test_bson_values_have_a_json_text(value: Any, text: str) -> None:
     assert document.to_json_text(values.encode(value)).decode() == text
 
 
@@ -126,7 +126,7 @@ def test_what_cannot_be_stored(value: Any, error: type[Exception]) -> None:
 
 @pytest.mark.parametrize("data", [b"\x10" + b"x" * 11, b"\x11a", b"\x12x", b"\x14" + b"x" * 7, b"\x15", b"\x16\xff",
                                   b"\x17", b"\x11\xff\x00i"])
-def test_damage(data: bytes) -> None:
+def test_damaged_values_raise_corruption(data: bytes) -> None:
     with pytest.raises(CorruptionError):
         document.decode(data)
 
@@ -135,5 +135,5 @@ def test_damage(data: bytes) -> None:
     (1, "int"), (2**31, "long"), (Int64(1), "long"), (1.0, "double"), (True, "bool"), (Decimal(1), "decimal"),
     (b"", "binData"), (UUID(int=1), "binData"), (values.MISSING, "missing"), (Code(""), "javascript"), ((), "array"),
 ])
-def test_type_names(value: Any, name: str) -> None:
+def test_each_value_has_mongodbs_type_name(value: Any, name: str) -> None:
     assert values.type_name(value) == name

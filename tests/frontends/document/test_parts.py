@@ -28,7 +28,7 @@ def documents(first: int = 0) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("is_table", [False, True])
-def test_many_documents(db: phantomdb.Database, is_table: bool) -> None:
+def test_large_writes_are_done_in_parts(db: phantomdb.Database, is_table: bool) -> None:
     if is_table:
         db.sql('CREATE TABLE big (_id integer PRIMARY KEY, n integer, text text)')
         db.sql("CREATE INDEX ON big (n)")
@@ -59,7 +59,7 @@ def test_one_of_many_fails(db: phantomdb.Database, ordered: bool, expected: int)
     assert caught.value.details["nInserted"] == big.count_documents({}) == expected
 
 
-def test_pipelines_that_write(db: phantomdb.Database) -> None:
+def test_out_and_merge_write_in_parts(db: phantomdb.Database) -> None:
     big, copy = db.collection("big"), db.create_collection("copy", validator={"n": {"$gte": 0}})
     big.insert_many(documents())
     copy.insert_one({"_id": "old", "n": 1})

@@ -67,14 +67,14 @@ DOCUMENT: dict[str, Any] = {
     ],
     ids=str,
 )
-def test_documented(projection: Any, expected: dict[str, Any]) -> None:
+def test_documented_examples_give_their_results(projection: Any, expected: dict[str, Any]) -> None:
     compiled = compile_projection(projection)
     found = DOCUMENT if compiled is None else compiled.apply(DOCUMENT)
     assert found == expected
     assert list(found) == list(expected)
 
 
-def test_positional() -> None:
+def test_a_positional_projection_keeps_the_matched_item() -> None:
     projection = compile_projection({"stock.$": 1})
     assert projection is not None and projection.needs_position
     position = compile_filter({"stock.qty": {"$gt": 5}}).position(DOCUMENT)
@@ -104,14 +104,14 @@ def test_positional() -> None:
         ({"a": {"$nope": 1}}, 168),
     ],
 )
-def test_errors(projection: Any, number: int) -> None:
+def test_wrong_projections_have_mongodbs_codes(projection: Any, number: int) -> None:
     with pytest.raises(DocumentError) as caught:
         compile_projection(projection)
     assert caught.value.code == number
 
 
 @pytest.mark.parametrize("projection", ["abc", [1], {1: 1}])
-def test_no_projection(projection: Any) -> None:
+def test_a_projection_must_name_fields(projection: Any) -> None:
     with pytest.raises(TypeError):
         compile_projection(projection)
 
@@ -161,7 +161,7 @@ def test_projections_equal_mongomock(
         ({"l.0": 1, "_id": 1}, [1, 4, 5, 6, 3, 2]),
     ],
 )
-def test_sort(sort: Any, ids: list[int]) -> None:
+def test_sort_orders_as_mongodb_does(sort: Any, ids: list[int]) -> None:
     rows = [
         {"_id": 1, "a": 1, "b": [{"c": 5}, {"c": 1}]},
         {"_id": 2, "a": [7, 0.5], "b": {"c": 1}, "l": [9]},
@@ -186,7 +186,7 @@ def test_sort(sort: Any, ids: list[int]) -> None:
         ({"a": {}}, 15974),
     ],
 )
-def test_sort_errors(sort: Any, number: int) -> None:
+def test_wrong_sorts_have_mongodbs_codes(sort: Any, number: int) -> None:
     with pytest.raises(DocumentError) as caught:
         compile_sort(sort)
     assert caught.value.code == number

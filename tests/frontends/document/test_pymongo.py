@@ -80,7 +80,7 @@ def test_databases_are_those_of_sql(client: Any, served: tuple[Database, str]) -
     assert client.list_database_names() == ["main"]
 
 
-def test_documents(client: Any) -> None:
+def test_documents_are_written_found_and_deleted(client: Any) -> None:
     item = client["shop"].item.sub
     assert item.name == "item.sub"
     moment, number = datetime.datetime(2020, 1, 1), uuid.uuid4()
@@ -113,7 +113,7 @@ def test_one_call_changes_several_collections(client: Any) -> None:
     assert [item["idx"] for item in error.value.write_errors] == [1, 2] and client.shop.a.count_documents({}) == 3
 
 
-def test_collations(client: Any) -> None:
+def test_collations_are_obeyed(client: Any) -> None:
     item, names = client.shop.item, Collation("en", strength=2)
     item.insert_many([{"_id": 1, "name": "bob"}, {"_id": 2, "name": "Ada"}])
     assert item.find_one({"name": "BOB"}, collation=names) == {"_id": 1, "name": "bob"}
@@ -181,7 +181,7 @@ def test_what_is_not_there_is_refused(client: Any, call: Any, code: int) -> None
     assert error.value.code == code
 
 
-def test_transactions(client: Any) -> None:
+def test_transactions_commit_or_leave_nothing(client: Any) -> None:
     item, other = client.shop.item, client.other.item
 
     def both(session: Any) -> Any:
@@ -229,7 +229,7 @@ def test_a_transaction_ends_with_its_client(client: Any, served: tuple[Database,
 
 
 @pytest.mark.parametrize("what", [lambda client: client.shop.item, lambda client: client.shop, lambda client: client])
-def test_watch(client: Any, what: Any) -> None:
+def test_watch_delivers_the_events_of_its_scope(client: Any, what: Any) -> None:
     client.shop.item.insert_one({"_id": 1})
     with what(client).watch() as stream:
         client.shop.item.insert_one({"_id": 2})
@@ -258,7 +258,7 @@ def test_a_stream_begins_at_a_time_and_ends_with_its_database(client: Any) -> No
         assert [event["operationType"] for event in stream] == ["drop", "dropDatabase", "invalidate"]
 
 
-def test_asyncio(client: Any, served: tuple[Database, str]) -> None:
+def test_the_asyncio_client_works(client: Any, served: tuple[Database, str]) -> None:
     async def work() -> Any:
         async with phantomdb.AsyncMongoClient(served[1]) as own:
             item = own.shop.item
@@ -284,7 +284,7 @@ def test_what_only_connect_can_do_is_said(address: str) -> None:
         phantomdb.MongoClient(address)
 
 
-def test_keys(tmp_path: Path) -> None:
+def test_a_key_has_only_the_rights_of_its_role(tmp_path: Path) -> None:
     key = add(tmp_path, "ada", Role.READER)
     with ExitStack() as stack:
         database = stack.enter_context(phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none"))
@@ -410,7 +410,7 @@ def test_a_change_that_is_sent_again_takes_effect_once(client: Any, served: tupl
     assert client.main.new.count_documents({}) == 1
 
 
-def test_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_connects_by_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As PyMongo's users know it; other machines are let in by nothing else."""
     names = "subjectAltName=IP:127.0.0.1,IP:127.0.0.2"
     certificate, secret = tmp_path / "cert.pem", tmp_path / "key.pem"

@@ -27,7 +27,7 @@ def doubled(expression: Any, first: Any, times: int) -> dict[str, Any]:
     ({"$dateTrunc": {"date": datetime.datetime(2020, 4, 30), "unit": "hour", "binSize": 2,
                      "timezone": "America/New_York"}}, datetime.datetime(2020, 4, 29, 23)),
     ({"$sortArray": {"input": [{"a": [1]}, {"a": 2}], "sortBy": {"a": 1}}}, [{"a": 2}, {"a": [1]}])])
-def test_expressions(client: Any, expression: Any, expected: Any) -> None:
+def test_expressions_give_mongodbs_values(client: Any, expression: Any, expected: Any) -> None:
     client.shop.item.insert_one({"nested": [{"n": 1}, [{"n": 2}]]})
     assert are_same(client.shop.item.find_one({}, {"r": expression})["r"], expected)
 
@@ -38,7 +38,7 @@ def test_expressions(client: Any, expression: Any, expected: Any) -> None:
     (doubled({"a": "$$value", "b": "$$value"}, "x" * 1_000_000, 60), 146),
     (doubled({"$concatArrays": ["$$value", "$$value"]}, ["x" * 1_000_000], 20), 146),
     ({"$map": {"input": {"$range": [0, 100_000]}, "in": "x" * 1_000_000}}, 146)])
-def test_expressions_that_fail(client: Any, expression: Any, code: int) -> None:
+def test_failing_expressions_have_mongodbs_codes(client: Any, expression: Any, code: int) -> None:
     client.shop.item.insert_one({})
     with pytest.raises(OperationFailure) as error:
         client.shop.item.find_one({}, {"r": expression})
@@ -64,7 +64,7 @@ def test_paths_that_lead_nowhere(client: Any, update: Any, code: int | None) -> 
       {"$project": {"l": "$l._id", "_id": 0}}], [{"l": [1]}, {"l": [1]}]),
     ([{"$unwind": {"path": "$lines", "includeArrayIndex": "i"}}, {"$project": {"i": 1, "_id": 0}}],
      [{"i": Int64(0)}, {"i": Int64(1)}])])
-def test_pipelines(client: Any, pipeline: list[Any], expected: list[Any]) -> None:
+def test_pipelines_give_mongodbs_results(client: Any, pipeline: list[Any], expected: list[Any]) -> None:
     client.shop.item.insert_many([{"_id": 1, "a": None, "lines": [], "code": 7},
                                   {"_id": 2, "lines": [{"part": 7}, {}]}])
     assert are_same(list(client.shop.item.aggregate(pipeline)), expected)
@@ -73,6 +73,6 @@ def test_pipelines(client: Any, pipeline: list[Any], expected: list[Any]) -> Non
 @pytest.mark.parametrize(("locale", "words"), [
     ("de@collation=phonebook", ["Mueller", "Müller", "Müllers", "Mufti", "Muller"]),
     ("zh_Hant", ["一", "人", "中", "安"]), ("sr_Latn", ["ca", "cz", "ča", "lk", "lj"])])
-def test_locales(client: Any, locale: str, words: list[str]) -> None:
+def test_locales_sort_as_in_mongodb(client: Any, locale: str, words: list[str]) -> None:
     client.shop.item.insert_many([{"word": word} for word in reversed(words)])
     assert [item["word"] for item in client.shop.item.find(sort={"word": 1}, collation={"locale": locale})] == words

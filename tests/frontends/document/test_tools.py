@@ -92,7 +92,7 @@ def test_a_dump_of_some_documents_and_of_a_table(client: Any, served: Any, url: 
 
 
 @pytest.mark.long
-def test_export_and_import(client: Any, url: str, tmp_path: Path) -> None:
+def test_mongoimport_reads_what_mongoexport_wrote(client: Any, url: str, tmp_path: Path) -> None:
     fill(client.shop)
     lines, table = tmp_path / "item.json", tmp_path / "item.csv"
     tool("mongoexport", url, "-d", "shop", "-c", "item", "--jsonFormat", "canonical", "-o", lines)
@@ -110,7 +110,7 @@ def test_export_and_import(client: Any, url: str, tmp_path: Path) -> None:
 @pytest.mark.long
 @pytest.mark.skipif(not (shutil.which("javac") and all(map(Path.exists, DRIVER))),
                     reason="needs Debian's default-jdk-headless and libmongodb-java")
-def test_javas_driver(client: Any, url: str) -> None:
+def test_javas_driver_runs_its_program(client: Any, url: str) -> None:
     done = subprocess.run(["java", "-cp", ":".join(map(str, DRIVER)), Path(__file__).with_name("Shop.java"),
                            f"{url}/?retryWrites=true"], capture_output=True, text=True, timeout=300, check=False)
     assert done.returncode == 0, done.stderr

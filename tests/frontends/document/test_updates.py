@@ -93,7 +93,8 @@ CASES: list[tuple[dict[str, Any], Any, dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(("document", "update", "expected"), CASES, ids=str)
-def test_documented(document: dict[str, Any], update: Any, expected: dict[str, Any]) -> None:
+def test_documented_examples_give_their_results(document: dict[str, Any], update: Any,
+                                                expected: dict[str, Any]) -> None:
     given_ = {"_id": 7, **document}
     before = copy.deepcopy(given_)
     found = compile_update(update).apply(given_)
@@ -107,7 +108,7 @@ def test_every_operator_has_an_example() -> None:
     assert set(UPDATE_OPERATORS) - shown == {"$currentDate"}
 
 
-def test_current_date() -> None:
+def test_current_date_sets_dates_and_timestamps() -> None:
     update = compile_update({"$currentDate": {"a": True, "b.c": {"$type": "timestamp"}, "d": {"$type": "date"}}})
     found = update.apply({"_id": 1})
     assert isinstance(found["a"], datetime.datetime) and found["a"].tzinfo is None
@@ -177,13 +178,9 @@ def test_current_date() -> None:
         ),
     ],
 )
-def test_positional(
-    document: dict[str, Any],
-    filter_: dict[str, Any],
-    update: dict[str, Any],
-    array_filters: Any,
-    expected: dict[str, Any],
-) -> None:
+def test_positional_operators_change_the_matched_items(document: dict[str, Any], filter_: dict[str, Any],
+                                                       update: dict[str, Any], array_filters: Any,
+                                                       expected: dict[str, Any]) -> None:
     compiled = compile_update(update, array_filters)
     assert compiled.needs_position == (".$." in str(update) or ".$'" in str(update))
     assert compiled.apply(document, compile_filter(filter_).position(document)) == expected
@@ -258,7 +255,8 @@ def test_two_changes_of_the_element_that_matched() -> None:
     ],
     ids=str,
 )
-def test_errors(document: dict[str, Any], update: Any, array_filters: Any, number: int, text: str) -> None:
+def test_wrong_updates_have_mongodbs_codes(document: dict[str, Any], update: Any, array_filters: Any, number: int,
+                                           text: str) -> None:
     with pytest.raises(DocumentError) as caught:
         compile_update(update, array_filters).apply(document)
     assert caught.value.code == number
@@ -284,7 +282,8 @@ def test_errors(document: dict[str, Any], update: Any, array_filters: Any, numbe
         ({"a": 1}, {"$unset": {"a": 1}}, {}),
     ],
 )
-def test_upserts(filter_: dict[str, Any], update: Any, expected: dict[str, Any]) -> None:
+def test_an_upsert_is_built_from_filter_and_update(filter_: dict[str, Any], update: Any,
+                                                   expected: dict[str, Any]) -> None:
     found = compile_update(update).insert(compile_filter(filter_))
     assert list(found.items()) == list(expected.items())
 
@@ -310,7 +309,7 @@ def test_what_an_update_may_change() -> None:
 
 
 @pytest.mark.parametrize("update", [5, "x", None])
-def test_no_update(update: Any) -> None:
+def test_an_update_must_be_a_mapping_or_pipeline(update: Any) -> None:
     with pytest.raises(TypeError):
         compile_update(update)
 

@@ -64,7 +64,8 @@ CASES: list[tuple[dict[str, Any], list[Any], list[Any]]] = [  # schema, what is 
 
 
 @pytest.mark.parametrize(("schema", "valid", "invalid"), CASES, ids=str)
-def test_keywords(schema: dict[str, Any], valid: list[Any], invalid: list[Any]) -> None:
+def test_each_keyword_accepts_and_refuses_its_values(schema: dict[str, Any], valid: list[Any],
+                                                     invalid: list[Any]) -> None:
     test = compile_schema(schema)
     assert [value for value in valid if not test(value)] == []
     assert [value for value in invalid if test(value)] == []
@@ -97,7 +98,7 @@ def test_every_keyword_has_an_example() -> None:
         *(({name: 1}, 9, name) for name in UNSUPPORTED_SCHEMA_KEYWORDS),
     ],
 )
-def test_errors(schema: Any, number: int, text: str) -> None:
+def test_wrong_schemas_have_mongodbs_codes(schema: Any, number: int, text: str) -> None:
     with pytest.raises(DocumentError) as caught:
         compile_schema(schema)
     assert caught.value.code == number

@@ -98,7 +98,7 @@ KNOWN, OTHER = ObjectId("6b2af1cc5bce143e355db3b6"), ObjectId("6b2af1cc5bce143e3
     ("Boolean", "ok: {has: $value}", True, [1]),
     ("JSON", "any: {has: $value}", "a", [1]),
     ("JSON", "any: {has: $value}", {"b": 1}, [1])])
-def test_elements_of_arrays(type_: str, condition: str, value: Any, expected: list[int]) -> None:
+def test_filters_match_elements_of_arrays(type_: str, condition: str, value: Any, expected: list[int]) -> None:
     with graphql_database("") as db:
         db.collection("note").insert_many([
             {"_id": 1, "tags": ["red", "dry"], "at": [datetime.datetime(2020, 1, 1)], "by": [KNOWN, OTHER],
@@ -109,7 +109,7 @@ def test_elements_of_arrays(type_: str, condition: str, value: Any, expected: li
         assert [int(row["_id"]) for row in data_of(db, text, {"value": value})["note"]] == expected
 
 
-def test_aggregates() -> None:
+def test_collections_are_aggregated_and_grouped() -> None:
     with graphql_database("") as db:
         sales = db.collection("sale")
         sales.insert_many([{"_id": n, "amount": 10 * n, "shop": n % 2, "price": n + 0.5, "name": f"n{n}",

@@ -55,7 +55,7 @@ def test_no_gaps_and_no_repeats(order: str, is_backward: bool) -> None:
         assert seen == [number for number in all_rows if number in stable]
 
 
-def test_documents() -> None:
+def test_documents_are_paged_by_keys_of_any_type() -> None:
     """Their keys are values that SQL has no type for."""
     with graphql_database("") as db:
         db.collection("people").insert_many([{"name": str(number)} for number in range(5)])

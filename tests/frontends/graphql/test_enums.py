@@ -66,7 +66,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=str)
-def test_examples(db: phantomdb.Database, example: Example) -> None:
+def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example) -> None:
     for _ in range(3):                                       # parsed, then lifted, then cached
         example.check(db)
 

@@ -139,7 +139,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 @pytest.mark.parametrize("executor", ["auto", "vector"])
 @pytest.mark.parametrize("example", EXAMPLES, ids=str)
-def test_examples(shared: phantomdb.Database, example: Example, executor: str) -> None:
+def test_examples_give_their_exact_json(shared: phantomdb.Database, example: Example, executor: str) -> None:
     for _ in range(3):                                       # parsed, then lifted, then cached
         with shared.transaction() as txn:
             txn.sql(f"SET LOCAL phantomdb.executor = {executor}")
@@ -175,7 +175,7 @@ def test_a_replaced_body_and_the_session_count(db: phantomdb.Database) -> None:
 
 
 @pytest.mark.parametrize(("order", "ids"), [("", [2, 3, 1]), ("orderBy: [{personId: ASC}]", [1, 3, 2])])
-def test_pages(shared: phantomdb.Database, order: str, ids: list[int]) -> None:
+def test_the_rows_of_a_function_are_paged(shared: phantomdb.Database, order: str, ids: list[int]) -> None:
     text = (f"query ($c: Cursor) {{ popularConnection(first: 1, after: $c {order}) {{ totalCount nodes {{ id }} "
             "pageInfo { endCursor } } }")
     cursor = None
@@ -189,7 +189,7 @@ def test_pages(shared: phantomdb.Database, order: str, ids: list[int]) -> None:
     ("popular(limit: 1) { id }", [{"id": 1}]), ("popularByBlock(limit_: 1) { id }", [{"id": 1}]),
     ("likesSpan { high }", {"high": 50}), ("personById(id: 1) { best { id } }", {"best": {"id": 1}}),
     ("popularDeltas(limit: 1) { steps { row { id } } }", {"steps": [{"row": None}, {"row": {"id": 1}}]})])
-def test_subscriptions(db: phantomdb.Database, field: str, value: object) -> None:
+def test_subscriptions_to_functions_follow_commits(db: phantomdb.Database, field: str, value: object) -> None:
     with db.frontend("graphql").begin(f"subscription {{ it: {field} }}") as live:
         assert live.next(60).data["it"] != value
         db.sql("UPDATE note SET likes = 50 WHERE id = 1")

@@ -56,11 +56,11 @@ def db() -> Iterator[phantomdb.Database]:
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=str)
-def test_examples(db: phantomdb.Database, example: Example) -> None:
+def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example) -> None:
     example.check(db)
 
 
-def test_documents(db: phantomdb.Database) -> None:
+def test_inc_adds_to_numbers_of_documents_only(db: phantomdb.Database) -> None:
     pages = db.collection("page")
     pages.insert_many([{"_id": number, "hits": 1} for number in range(30)])
     pages.insert_one({"_id": 30})

@@ -125,7 +125,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 
 @pytest.mark.parametrize("example", examples(SCRIPT), ids=str)
-def test_mutations(db: phantomdb.Database, example: Example) -> None:
+def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example) -> None:
     with db.transaction() as txn:
         example.check(txn)
         txn.rollback()

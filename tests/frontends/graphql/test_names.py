@@ -16,11 +16,11 @@ from tests.support.graphql import data_of, graphql_database
     ("order_items", "orderItems"), ("unit price", "unitPrice"), ("_id", "_id"), ("__x", "_x"), ("2nd", "_2nd"),
     ("Größe cm", "GroECm"), ("été", "ete"), ("ціна", "tsina"), ("Ціна", "Tsina"), ("вага нетто", "vagaNetto"),
     ("商品名", "shangPinMing"), ("ціна usd", "usd"), ("%", "_")])
-def test_letters(name: str, expected: str) -> None:
+def test_sql_names_become_camel_case(name: str, expected: str) -> None:
     assert field_name(name) == expected
 
 
-def test_spelled() -> None:
+def test_foreign_letters_are_transliterated() -> None:
     assert (spelled("ціна usd"), spelled("a_b"), type_name("ціна"), type_name("%")) == ("tsinaUsd", "aB", "Tsina", "T")
 
 
@@ -77,7 +77,7 @@ def meanings(db: phantomdb.Database) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_any_names(seed: int) -> None:
+def test_random_names_stay_distinct_and_stable(seed: int) -> None:
     choose = random.Random(seed)
     with graphql_database("") as db:
         before: dict[str, Any] = {}

@@ -57,13 +57,13 @@ def db() -> Iterator[phantomdb.Database]:
 
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize("example", examples(SCRIPT), ids=str)
-def test_objects(db: phantomdb.Database, example: Example, executor: str) -> None:
+def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example, executor: str) -> None:
     db.sql(f"SET phantomdb.executor = {executor}")
     example.check(db)
     db.sql("RESET phantomdb.executor")
 
 
-def test_snapshot(db: phantomdb.Database) -> None:
+def test_object_types_print_as_expected(db: phantomdb.Database) -> None:
     types = db.frontend("graphql").schema.graphql.type_map
     names = ("People", "PeopleAddress", "PeopleAddressPlace", "PeopleAddressWhere", "PeopleAddressOrder")
     assert "\n".join(print_type(types[name]) for name in names) == '''\

@@ -130,7 +130,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize("example", examples(SCRIPT), ids=str)
-def test_queries(db: phantomdb.Database, example: Example, executor: str) -> None:
+def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example, executor: str) -> None:
     db.sql(f"SET phantomdb.executor = {executor}")
     try:
         example.check(db)
@@ -157,7 +157,7 @@ def test_the_schema_follows_the_catalog() -> None:
         assert data_of(db, "{ a { id } }") == {"a": [{"id": 1}]}
 
 
-def test_snapshot() -> None:
+def test_the_schema_equals_the_stored_file() -> None:
     """The whole schema of two tables, all but Subscription. After a change that is meant, put what is printed into the
     file."""
     with graphql_database("""CREATE TABLE customer (id integer PRIMARY KEY, name text NOT NULL);
@@ -171,7 +171,7 @@ def test_snapshot() -> None:
     assert made == known, made
 
 
-def test_types(db: phantomdb.Database) -> None:
+def test_a_table_prints_as_its_type(db: phantomdb.Database) -> None:
     schema = db.frontend("graphql").schema.graphql
     assert print_type(schema.type_map["Flight"]) == """\
 type Flight implements Node {
@@ -227,7 +227,7 @@ $ {"tags": ["x", "q"]}
 
 
 @pytest.mark.parametrize("executor", ["row", "vector"])
-def test_values(executor: str) -> None:
+def test_each_type_of_value_has_its_json(executor: str) -> None:
     with graphql_database("""
             CREATE TABLE thing (id integer PRIMARY KEY, doc jsonb, tags text[], span interval, data bytea, day date,
                                 clock time, at timestamp, code char(5));
@@ -239,7 +239,7 @@ def test_values(executor: str) -> None:
             example.check(db)
 
 
-def test_as_of() -> None:
+def test_as_of_reads_an_earlier_moment() -> None:
     with graphql_database() as db:
         before = moment_of(db.timestamp).isoformat()
         time.sleep(0.005)                                    # the whole millisecond counts

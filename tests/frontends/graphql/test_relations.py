@@ -34,7 +34,7 @@ def db() -> Iterator[phantomdb.Database]:
     ("{ordersAggregate: {max: {total: ASC_NULLS_FIRST}}}", "Dan Cleo Bob Ada"),
     ("{region: {customerAggregate: {count: ASC}}}, {ordersAggregate: {count: DESC}}", "Cleo Bob Ada Dan"),
 ])
-def test_order(db: phantomdb.Database, order: str, names: str) -> None:
+def test_rows_are_ordered_by_aggregates_of_relations(db: phantomdb.Database, order: str, names: str) -> None:
     found = data_of(db, f"{{ customer(orderBy: [{order}]) {{ name }} }}")["customer"]
     assert [one["name"] for one in found] == names.split()
 
@@ -48,7 +48,7 @@ def test_order(db: phantomdb.Database, order: str, names: str) -> None:
     ("{region: {customerAggregate: {min: {name: {eq: \"Cleo\"}}}}}", "Cleo Dan"),
     ("{not: {ordersAggregate: {countDistinct: {total: {eq: 1}}}}}", "Cleo Dan"),
 ])
-def test_where(db: phantomdb.Database, where: str, names: str) -> None:
+def test_rows_are_filtered_by_aggregates_of_relations(db: phantomdb.Database, where: str, names: str) -> None:
     found = data_of(db, f"{{ customer(where: {where}, orderBy: [{{id: ASC}}]) {{ name }} }}")["customer"]
     assert [one["name"] for one in found] == names.split()
 
@@ -77,7 +77,7 @@ def test_pages_in_such_an_order(db: phantomdb.Database) -> None:
             "BAD_USER_INPUT"]
 
 
-def test_inside_of_rows(db: phantomdb.Database) -> None:
+def test_nested_lists_are_ordered_by_aggregates_too(db: phantomdb.Database) -> None:
     found = data_of(db, "{ region { customer(orderBy: [{ordersAggregate: {count: DESC}}], limit: 1) { name } } }")
     assert found == {"region": [{"customer": [{"name": "Bob"}]}, {"customer": [{"name": "Cleo"}]}]}
 
@@ -85,7 +85,7 @@ def test_inside_of_rows(db: phantomdb.Database) -> None:
 @pytest.mark.parametrize("where", [
     "{}", "{count: {}}", "{where: {id: {eq: 1}}}", "{sum: {}}", "{sum: {total: {}}}",
     "{where: {id: {}}, count: {gt: 1}}"])
-def test_mutations_want_conditions(db: phantomdb.Database, where: str) -> None:
+def test_an_empty_aggregate_condition_does_not_allow_a_mutation(db: phantomdb.Database, where: str) -> None:
     assert codes_of(db, f"mutation {{ deleteCustomer(where: {{ordersAggregate: {where}}}) {{ id }} }}") == [
         "BAD_USER_INPUT"]
 

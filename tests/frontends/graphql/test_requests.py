@@ -71,7 +71,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 
 @pytest.mark.parametrize("example", examples(ERRORS), ids=str)
-def test_errors(db: phantomdb.Database, example: Example) -> None:
+def test_wrong_requests_give_their_exact_errors(db: phantomdb.Database, example: Example) -> None:
     example.check(db)
 
 
@@ -101,7 +101,8 @@ def test_the_schema_is_valid(db: phantomdb.Database) -> None:
     (Limits(written_rows=0), 'mutation { insertAirline(rows: {code: "1", name: ""}) { code } }', "too_many_rows"),
     (Limits(timeout_s=1e-6), "{ airline { code } }", "statement_timeout"),
 ])
-def test_limits(db: phantomdb.Database, limits: Limits, text: str, code: str | None) -> None:
+def test_requests_beyond_a_limit_are_refused(db: phantomdb.Database, limits: Limits, text: str,
+                                             code: str | None) -> None:
     session = db.frontend("graphql")
     session.limits = limits
     try:
@@ -143,7 +144,7 @@ STRANGE = [None, 0, -1, 2 ** 70, float("nan"), "", "\ud800", [None], {}, {"miles
            object()]
 
 
-def test_damaged_requests(db: phantomdb.Database) -> None:
+def test_damaged_requests_cause_no_internal_error(db: phantomdb.Database) -> None:
     """Tokens lost, doubled and exchanged, variables of any class: an answer, or errors with a code of their own."""
     choose = random.Random(7)
     tokens = re.findall(r'\w+|"[^"]*"|[^\s\w]', DAMAGED)
@@ -159,7 +160,7 @@ def test_damaged_requests(db: phantomdb.Database) -> None:
 
 # -------------------------------------------------------------------- names, hashes, plans
 
-def test_persisted_queries(db: phantomdb.Database) -> None:
+def test_a_persisted_query_runs_by_its_hash(db: phantomdb.Database) -> None:
     session = db.frontend("graphql")
     text = "query ($code: String!) { airlineByCode(code: $code) { name } }"
     named = {"persistedQuery": {"version": 1, "sha256Hash": "0" * 64}}
@@ -174,7 +175,7 @@ def test_persisted_queries(db: phantomdb.Database) -> None:
         session.limits = Limits()
 
 
-def test_explain(db: phantomdb.Database) -> None:
+def test_explain_adds_the_plan_to_the_response(db: phantomdb.Database) -> None:
     response = db.graphql("query @explain { flight(limit: 2) { id airlineByAirlineCode { name } } }")
     assert response.data == {"flight": [{"id": 1, "airlineByAirlineCode": {"name": "United"}},
                                         {"id": 2, "airlineByAirlineCode": {"name": "American"}}]}
@@ -186,7 +187,7 @@ def test_explain(db: phantomdb.Database) -> None:
 
 # -------------------------------------------------------------------- fields in Python
 
-def test_fields_in_python() -> None:
+def test_fields_written_in_python_are_resolved() -> None:
     with graphql_database() as db:
         graphql = db.frontend("graphql")
 
@@ -222,7 +223,7 @@ def test_fields_in_python() -> None:
 
 # -------------------------------------------------------------------- views, collections
 
-def test_a_view() -> None:
+def test_a_view_is_queried_like_a_table() -> None:
     with graphql_database() as db:
         db.sql("""CREATE VIEW long_flight AS SELECT f.id, a.name AS airline FROM flight f
                   JOIN airline a ON a.code = f.airline_code WHERE miles > 2000""")
@@ -230,7 +231,7 @@ def test_a_view() -> None:
             "longFlight": [{"id": 1}], "longFlightAggregate": {"count": 2}}
 
 
-def test_a_collection() -> None:
+def test_a_collections_type_follows_its_fields() -> None:
     """Its type has the fields that are known, and follows them."""
     with graphql_database("") as db:
         people = db.collection("people")

@@ -179,7 +179,7 @@ def shared() -> Iterator[phantomdb.Database]:
 
 @pytest.mark.parametrize("executor", [None, "vector"])
 @pytest.mark.parametrize("example", READS + OF_THE_OWNER, ids=str)
-def test_reads(shared: phantomdb.Database, example: Example, executor: str | None) -> None:
+def test_reads_obey_grants_and_policies(shared: phantomdb.Database, example: Example, executor: str | None) -> None:
     ada = As(shared)
     ada.session.only_executor = executor
     for _ in range(3):                                       # with plans that others have made
@@ -189,7 +189,7 @@ def test_reads(shared: phantomdb.Database, example: Example, executor: str | Non
 
 
 @pytest.mark.parametrize("example", WRITES, ids=str)
-def test_writes(shared: phantomdb.Database, example: Example) -> None:
+def test_writes_obey_grants_and_policies(shared: phantomdb.Database, example: Example) -> None:
     for isolation in ("serializable", "read committed"):
         with shared.transaction(isolation=isolation) as txn:
             txn.sql("""SELECT set_config('request.jwt.claims', '{"sub": "a"}', true); SET LOCAL ROLE member""")
@@ -291,7 +291,7 @@ def test_a_subscriber_holds_what_a_fresh_query_gives(db: phantomdb.Database) -> 
     assert live[users[0], fields[0]].next(60).errors
 
 
-def test_changes(db: phantomdb.Database) -> None:
+def test_the_feed_shows_only_permitted_changes(db: phantomdb.Database) -> None:
     ada = As(db)
     with ada.frontend.begin("subscription { _changes { changes { table kind old new } } }") as live:
         db.sql("UPDATE note SET title = 'x' WHERE id = 2; INSERT INTO payroll VALUES (1); UPDATE vote SET choice = ''")

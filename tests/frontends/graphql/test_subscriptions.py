@@ -38,7 +38,7 @@ def applied(rows: list[Any], update: dict[str, Any]) -> list[Any]:
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_any_history(seed: int) -> None:
+def test_subscribers_hold_what_a_query_gives_after_any_history(seed: int) -> None:
     choose = random.Random(seed)
     with graphql_database() as db:
         graphql = db.frontend("graphql")
@@ -123,7 +123,7 @@ def test_changes_are_resumed_by_token() -> None:
         assert lost.errors[0]["extensions"]["code"] == "feed_lost"
 
 
-def test_collections() -> None:
+def test_subscriptions_follow_collections() -> None:
     with graphql_database("") as db:
         people = db.collection("people")
         people.insert_many([{"_id": 1, "name": "Ada", "age": 36}, {"_id": 2, "name": "Bob", "age": 5}])
@@ -134,7 +134,7 @@ def test_collections() -> None:
             assert [one["_id"] for one in msgspec.json.decode(grown.next(0).json)["data"]["people"]] == ["1", "2"]
 
 
-def test_the_end() -> None:
+def test_a_subscription_that_becomes_invalid_ends_with_an_error() -> None:
     with graphql_database() as db:
         graphql = db.frontend("graphql")
         assert graphql.execute("subscription { flight { id } }").errors[0]["extensions"]["code"] == "not_subscribed"

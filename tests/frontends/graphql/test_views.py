@@ -42,7 +42,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 @pytest.mark.parametrize("executor", ["auto", "vector"])
 @pytest.mark.parametrize("example", EXAMPLES, ids=str)
-def test_examples(db: phantomdb.Database, example: Example, executor: str) -> None:
+def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example, executor: str) -> None:
     db.sql(f"SET phantomdb.executor = {executor}")
     example.check(db)
 

@@ -47,7 +47,7 @@ def test_a_message_without_an_end_ends_the_connection(db: phantomdb.Database, wi
     struct.pack(">iI", 60_000, 3 << 16), struct.pack(">iI", 3, 3 << 16), struct.pack(">iI", 12, 3 << 16) + b"user",
     startup(user=""), startup(replication="database"), startup(client_encoding="nothing"),
     message(b"", struct.pack(">I", 80877102) + b"\0")], ids=range(7))
-def test_a_broken_start(port: int, data: bytes) -> None:
+def test_a_broken_startup_message_is_fatal(port: int, data: bytes) -> None:
     with closing(Wire(port)) as client:
         assert client.ask(data)[-1].fields["S"] == "FATAL"
 

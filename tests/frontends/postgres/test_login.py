@@ -120,7 +120,7 @@ def test_a_port_of_its_own(tmp_path: Path, certificate: tuple[Path, Path]) -> No
             server.terminate()
 
 
-def test_databases(port: int, connect: Connect) -> None:
+def test_a_client_gets_the_database_that_it_names(port: int, connect: Connect) -> None:
     assert 'database "shop" does not exist' in user_of(port, dbname="shop")
     connect(dbname="postgres").execute("CREATE DATABASE shop")
     connect(dbname="shop").execute("CREATE TABLE item (id integer)")

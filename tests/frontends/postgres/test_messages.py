@@ -245,7 +245,7 @@ def judge(postgresql: PostgresServer) -> Iterator[Wire]:
 
 
 @pytest.mark.parametrize("name", SCRIPTS)
-def test_as_postgresql(wire: Wire, judge: Wire, name: str) -> None:
+def test_messages_get_the_answers_of_postgresql(wire: Wire, judge: Wire, name: str) -> None:
     both = zip(SCRIPTS[name], transcript(wire, name), transcript(judge, name), strict=True)
     assert [(request, ours, theirs) for request, ours, theirs in both if ours != theirs] == []
 

@@ -87,7 +87,7 @@ def test_between_programs_and_clients_of_postgresql(program: Any, connect: Conne
         assert [listener.next(PATIENCE_S)[:3] for _ in range(2)][1] == ("a", "back", client.info.backend_pid)
 
 
-def test_asyncio(db: phantomdb.Database, port: int) -> None:
+def test_an_asyncio_listener_gets_notifications(db: phantomdb.Database, port: int) -> None:
     async def main() -> list[str]:
         async with phantomdb.aio.connect(f"phantomdb://127.0.0.1:{port}") as remote, remote.listen("a") as listener:
             own = phantomdb.aio.each(db.listen("a"))
@@ -119,7 +119,7 @@ def test_a_listener_misses_nothing_when_its_connection_is_lost(db: phantomdb.Dat
             stack.close()
 
 
-def test_refusals(db: phantomdb.Database, program: Any) -> None:
+def test_wrong_uses_of_listen_and_notify_are_refused(db: phantomdb.Database, program: Any) -> None:
     with pytest.raises(errors.FeatureNotSupported, match=r"db\.listen\('a'\)"):
         program.sql("LISTEN a")
     for wrong in ("", "x" * 64, ["a"]):

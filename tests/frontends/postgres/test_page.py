@@ -20,7 +20,7 @@ COMMANDS = {"sh": ["bash", "-eo", "pipefail", "-c"], "py": [sys.executable, "-c"
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_each_client(db: phantomdb.Database, port: int, programs: Path, tmp_path: Path) -> None:
+def test_the_example_of_each_client_runs(db: phantomdb.Database, port: int, programs: Path, tmp_path: Path) -> None:
     subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", tmp_path, "pg@8"], check=True,
                    timeout=600)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PG")} | {

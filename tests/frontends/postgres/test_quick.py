@@ -108,7 +108,7 @@ def test_begin_may_have_to_read_the_disk(db: phantomdb.Database, client: Wire, w
 
 
 @each_way
-def test_errors_and_locks(db: phantomdb.Database, client: Wire, way: str) -> None:
+def test_known_statements_report_errors_and_wait_for_locks(db: phantomdb.Database, client: Wire, way: str) -> None:
     assert ask(client, way, ADD, 5000, 1) == ["23514"]
     assert [ask(client, way, *one) for one in [("BEGIN",), (ADD, 1, 1), (ADD, 5000, 1), (READ, 1), ("COMMIT",)]] == [
         [], [], ["23514"], ["25P02"], []]
@@ -123,7 +123,7 @@ def test_errors_and_locks(db: phantomdb.Database, client: Wire, way: str) -> Non
 
 
 @each_way
-def test_rights_and_policies(db: phantomdb.Database, client: Wire, way: str) -> None:
+def test_known_statements_obey_rights_and_policies(db: phantomdb.Database, client: Wire, way: str) -> None:
     db.sql("""CREATE ROLE member; GRANT SELECT ON t TO member; ALTER TABLE t ENABLE ROW LEVEL SECURITY;
               CREATE POLICY own ON t USING (id = current_setting('app.id')::int)""")
     for _ in range(3):

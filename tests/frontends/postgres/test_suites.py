@@ -89,29 +89,29 @@ def url(driver: str) -> str:
 
 
 @pytest.mark.sample
-def test_asyncpg_sample(run: Run) -> None:
+def test_a_sample_of_asyncpgs_suite_passes(run: Run) -> None:
     assert run("asyncpg", *files("cache_invalidation", "codecs", "cursor", "transaction", "utils")) > 40
 
 
-def test_asyncpg(run: Run) -> None:
+def test_asyncpgs_suite_passes(run: Run) -> None:
     assert run("asyncpg", *OF_ASYNCPG) > 263
 
 
 @pytest.mark.sample
-def test_psycopg2_sample(run: Run) -> None:
+def test_a_sample_of_psycopg2s_suite_passes(run: Run) -> None:
     assert run("psycopg2", *files("dates", "fast_executemany", "quote", "types_basic", "with")) > 120
 
 
-def test_psycopg2(run: Run) -> None:
+def test_psycopg2s_suite_passes(run: Run) -> None:
     assert run("psycopg2", "tests") > 642
 
 
 @pytest.mark.sample
-def test_sqlalchemy_sample(run: Run) -> None:
+def test_a_sample_of_sqlalchemys_suite_passes(run: Run) -> None:
     assert run("sqlalchemy", "test/dialect/test_suite.py", url("asyncpg"), "-k",
                "ReturningTest or NumericTest or DateTimeTest or ServerSideCursorsTest or IsolationLevelTest") > 80
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
-def test_sqlalchemy(run: Run, driver: str) -> None:
+def test_sqlalchemys_suite_passes(run: Run, driver: str) -> None:
     assert run("sqlalchemy", "test/dialect/test_suite.py", url(driver)) > 1000

@@ -73,7 +73,7 @@ def sql() -> Iterator[SqlSession]:
     ("""SELECT count(*) OVER (PARTITION BY to_jsonb(x), random() > 2 ORDER BY random() > 2)
         FROM (VALUES (true), (true)) v(x)""", [(2,), (2,)]),
 ])
-def test_answers(sql: SqlSession, text: str, expected: list[tuple[Any, ...]]) -> None:
+def test_queries_give_postgresqls_answers(sql: SqlSession, text: str, expected: list[tuple[Any, ...]]) -> None:
     assert sql.execute(text).fetchall() == expected
 
 
@@ -81,7 +81,7 @@ def test_answers(sql: SqlSession, text: str, expected: list[tuple[Any, ...]]) ->
     ("min('a'::varchar(3))", "text"), ("max('a'::char(2))", "character(2)"),
     ("CASE WHEN true THEN 'abc'::varchar(3) ELSE 'abcdef'::varchar(8) END", "text"),
 ])
-def test_types(sql: SqlSession, expression: str, type_name: str) -> None:
+def test_expressions_have_postgresqls_types(sql: SqlSession, expression: str, type_name: str) -> None:
     assert str(sql.execute(f"SELECT {expression}").types[0]) == type_name
 
 
@@ -156,7 +156,7 @@ def test_an_array_of_numerics_has_their_digits(sql: SqlSession) -> None:
 
 @pytest.mark.parametrize("text", ["SELECT '1e9999999999'::numeric", "SELECT '{\"a\": 1e9999999999}'::jsonb",
                                   "SELECT ?::numeric"])
-def test_enormous_exponents(sql: SqlSession, text: str) -> None:
+def test_enormous_exponents_are_refused(sql: SqlSession, text: str) -> None:
     with pytest.raises(NumericValueOutOfRange):
         sql.execute(text, ("-1e9999999999",) if "?" in text else ()).fetchall()
     assert sql.execute("SELECT '{\"a\": 1e-9999999999}'::jsonb->'a' = '0'").scalar() is True

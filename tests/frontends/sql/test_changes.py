@@ -54,7 +54,7 @@ def test_insert_of_the_row_that_has_a_key(sql: SqlSession) -> None:
     assert sql.execute("SELECT * FROM copy ORDER BY id").fetchall() == [(1, "one"), (2, "two")]
 
 
-def test_on_conflict(sql: SqlSession) -> None:
+def test_on_conflict_skips_or_updates_the_row(sql: SqlSession) -> None:
     result = sql.execute("INSERT INTO item VALUES (1, 5, 'new', 0), (9, 9, 'nine', 9) ON CONFLICT DO NOTHING "
                          "RETURNING id")
     assert result.fetchall() == [(9,)]
@@ -69,7 +69,7 @@ def test_a_failed_statement_leaves_nothing(sql: SqlSession) -> None:
     assert rows(sql, "id") == [(1,), (2,), (3,)]
 
 
-def test_update(sql: SqlSession) -> None:
+def test_update_changes_and_returns_its_rows(sql: SqlSession) -> None:
     assert sql.execute("UPDATE item SET price = price * 2, name = DEFAULT WHERE id < 3 RETURNING id, name, price"
                        ).fetchall() == [(1, None, 3.0), (2, None, 7.0)]
     assert sql.execute("UPDATE item SET price = s.total FROM (SELECT sum(id) AS total FROM item) s WHERE item.id = 3 "
@@ -79,14 +79,14 @@ def test_update(sql: SqlSession) -> None:
     assert sql.execute("UPDATE item SET grp = (SELECT count(*) FROM item) WHERE id = 2 RETURNING grp").scalar() == 3
 
 
-def test_delete(sql: SqlSession) -> None:
+def test_delete_removes_and_returns_its_rows(sql: SqlSession) -> None:
     assert sql.execute("DELETE FROM item USING (VALUES (1), (9)) v (x) WHERE item.id = v.x RETURNING id, v.x"
                        ).fetchall() == [(1, 1)]
     assert sql.execute("DELETE FROM item").row_count == 2
     assert rows(sql) == []
 
 
-def test_merge(sql: SqlSession) -> None:
+def test_merge_inserts_updates_and_deletes(sql: SqlSession) -> None:
     result = sql.execute(
         "MERGE INTO item t USING (VALUES (1, 'm'), (2, 'gone'), (5, 'n')) s (k, v) ON t.id = s.k "
         "WHEN MATCHED AND s.v = 'gone' THEN DELETE WHEN MATCHED THEN UPDATE SET name = s.v "

@@ -29,7 +29,7 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
-def test_columns(sql: SqlSession) -> None:
+def test_fields_are_read_as_columns(sql: SqlSession) -> None:
     found = sql.execute("SELECT * FROM people WHERE _id = 1")
     assert found.names == ("_id", "name", "age", "at", "_doc")
     assert [str(type_) for type_ in found.types] == ["bigint", "text", "bigint", "jsonb", "jsonb"]
@@ -57,7 +57,8 @@ def test_columns(sql: SqlSession) -> None:
     ("DELETE FROM people WHERE at.zip = '1' RETURNING _doc", {"_id": 1, "name": "Ada", "age": 36, "at": {"zip": "1"}}),
 ])
 @pytest.mark.parametrize("executor", ["auto", "vector"])
-def test_changes(sql: SqlSession, text: str, expected: dict[str, Any], executor: str) -> None:
+def test_sql_changes_the_fields_of_documents(sql: SqlSession, text: str, expected: dict[str, Any],
+                                             executor: str) -> None:
     sql.execute(f"SET phantomdb.executor = {executor}")
     found = sql.execute(text).fetchall()
     assert found == [(expected,)]
@@ -117,7 +118,7 @@ def test_an_empty_collection_has_every_field(sql: SqlSession) -> None:
     ("SELECT p.name FROM town t JOIN people p ON p._id = t.id WHERE t.id = 2", "people_pkey of people: 1 equal"),
     ("SELECT p.name FROM town t JOIN people p ON p.at.zip = t.zip WHERE t.id = 2", "people_zip of people: 1 equal"),
 ])
-def test_indexes(sql: SqlSession, text: str, access: str) -> None:
+def test_queries_of_collections_use_indexes(sql: SqlSession, text: str, access: str) -> None:
     sql.execute("INSERT INTO people (_id, age, at) SELECT i, i, jsonb_build_object('zip', i::text) "
                 "FROM generate_series(100, 700) i")
     plan = "\n".join(row[0] for row in sql.execute("EXPLAIN " + text))
@@ -142,13 +143,13 @@ def test_validators_hold_for_sql(sql: SqlSession) -> None:
     ("UPDATE people SET a = 1, a.b = 2", "42701"), ("INSERT INTO people (_doc) VALUES ('[1]')", "42804"),
     ("SELECT name, age FROM people GROUP BY name", "42803"), ("INSERT INTO people (_id) VALUES (1)", "23505"),
 ])
-def test_what_is_refused(sql: SqlSession, text: str, sqlstate: str) -> None:
+def test_wrong_statements_have_their_sqlstates(sql: SqlSession, text: str, sqlstate: str) -> None:
     with pytest.raises(QueryError) as caught:
         sql.execute(text)
     assert caught.value.sqlstate == sqlstate
 
 
-def test_views_and_frames(sql: SqlSession) -> None:
+def test_collections_are_read_by_views_and_as_arrow(sql: SqlSession) -> None:
     sql.execute("CREATE VIEW old AS SELECT name, age FROM people WHERE age > 40")
     sql.execute("UPDATE people SET age = 99 WHERE name = 'Ada'")
     assert sql.execute("SELECT name FROM old ORDER BY name").fetchall() == [("Ada",), ("Bob",)]

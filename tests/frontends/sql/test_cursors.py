@@ -35,7 +35,7 @@ DIRECTIONS = [
 
 
 @pytest.mark.parametrize("portion", [1, 2, 1000])
-def test_directions(sql: SqlSession, portion: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fetch_and_move_go_in_each_direction(sql: SqlSession, portion: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stored, "PORTION_ROWS", portion)
     sql.execute("BEGIN; DECLARE a SCROLL CURSOR FOR SELECT id FROM c ORDER BY id")
     for text, expected in DIRECTIONS:
@@ -70,7 +70,7 @@ def test_values_of_all_types_come_back(sql: SqlSession) -> None:
     assert sql.execute("FETCH a").fetchall() == expected and isinstance(expected[0], tuple)
 
 
-def test_parameters_and_changes(sql: SqlSession) -> None:
+def test_a_cursor_takes_parameters_and_for_update(sql: SqlSession) -> None:
     sql.execute("BEGIN")
     sql.execute("DECLARE a CURSOR FOR SELECT id FROM c WHERE id > ? ORDER BY id FOR UPDATE", [3])
     assert ids(sql, "FETCH ALL FROM a") == [4, 5]

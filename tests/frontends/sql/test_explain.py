@@ -25,7 +25,7 @@ def lines(database: phantomdb.Database, text: str, *parameters: Any) -> list[str
     return [row[0] for row in database.sql(text, parameters)]
 
 
-def test_a_point_read(database: phantomdb.Database) -> None:
+def test_a_point_read_shows_its_scan_and_filter(database: phantomdb.Database) -> None:
     shown = lines(database, "EXPLAIN SELECT b FROM t WHERE a = ? AND b <> 'x'", 5)
     assert "  ->  Scan on t  (estimated rows=1)" in shown
     assert "        Access: index t_pkey of t: 1 equal" in shown
@@ -64,7 +64,7 @@ def test_a_query_over_everything(database: phantomdb.Database) -> None:
     ("SELECT CASE WHEN a IS NULL THEN 1 ELSE 2 END FROM t WHERE NOT (a IN (1, 2) OR b LIKE 'x%')", "CASE WHEN"),
     ("SELECT * FROM t ORDER BY b NULLS FIRST, a DESC OFFSET 2", "Sort Key: b NULLS FIRST, a DESC"),
 ])
-def test_nodes(database: phantomdb.Database, query: str, found: str) -> None:
+def test_each_kind_of_node_is_shown(database: phantomdb.Database, query: str, found: str) -> None:
     assert any(found in line for line in lines(database, f"EXPLAIN {query}"))
 
 
@@ -73,7 +73,7 @@ def test_explain_does_not_run(database: phantomdb.Database) -> None:
     assert database.sql("SELECT count(*) FROM t").scalar() == 10
 
 
-def test_analyze_runs(database: phantomdb.Database) -> None:
+def test_explain_analyze_runs_the_statement(database: phantomdb.Database) -> None:
     for text in ("EXPLAIN ANALYZE DELETE FROM t WHERE a <= 3", "EXPLAIN (ANALYZE ON) DELETE FROM t WHERE a <= 6"):
         shown = dict(line.split(": ", 1) for line in lines(database, text) if not line.startswith(" ") and ": " in line)
         assert shown["Actual Rows"] == "3" and shown["Execution Time"].endswith(" ms") and "Blocks Read" in shown
@@ -132,14 +132,14 @@ def test_blocks_that_are_read_are_counted(tmp_path: Path) -> None:
         assert plan["Blocks Read"] > 0 and plan["Bytes Read"] > plan["Blocks Read"]
 
 
-def test_json(database: phantomdb.Database) -> None:
+def test_the_json_format_has_the_plan(database: phantomdb.Database) -> None:
     [found] = database.sql("EXPLAIN (FORMAT JSON) SELECT b FROM t WHERE a = 1").scalar()
     assert found["Executor"] == "rows" and found["Plan"]["Node Type"] == "Project"
     [scan] = found["Plan"]["Plans"]
     assert scan["Node Type"] == "Scan on t" and scan["Plan Rows"] == 1
 
 
-def test_verbose_and_prepared(database: phantomdb.Database) -> None:
+def test_verbose_and_prepared_plans_are_shown(database: phantomdb.Database) -> None:
     assert "  Output: b" in lines(database, "EXPLAIN VERBOSE SELECT b FROM t")
     database.sql("PREPARE p (int) AS SELECT b FROM t WHERE a = $1")
     assert "Actual Rows: 1" in lines(database, "EXPLAIN ANALYZE EXECUTE p (2)")
@@ -152,7 +152,7 @@ def test_verbose_and_prepared(database: phantomdb.Database) -> None:
     ("EXPLAIN SELECT * FROM nowhere", e.UndefinedTable), ("EXPLAIN", e.SyntaxFailure),
     ("EXPLAIN ANALYZE", e.SyntaxFailure),
 ])
-def test_errors(database: phantomdb.Database, text: str, kind: type[Exception]) -> None:
+def test_wrong_explain_statements_are_refused(database: phantomdb.Database, text: str, kind: type[Exception]) -> None:
     with pytest.raises(kind):
         database.sql(text)
 

@@ -87,7 +87,7 @@ def test_one_who_waited_sees_what_the_other_wrote(sql: SqlSession, other: SqlSes
     assert rows(sql, "SELECT state FROM job WHERE id = 1") == [("theirs",)]
 
 
-def test_nowait_and_timeouts(sql: SqlSession, other: SqlSession) -> None:
+def test_nowait_and_timeouts_refuse_a_locked_row(sql: SqlSession, other: SqlSession) -> None:
     sql.execute("BEGIN")
     sql.execute("SELECT * FROM job WHERE id = 1 FOR NO KEY UPDATE")
     with pytest.raises(e.LockNotAvailable) as caught:
@@ -168,7 +168,7 @@ def test_of_must_name_a_table_of_from(sql: SqlSession) -> None:
         sql.execute("SELECT * FROM job FOR UPDATE OF part")
 
 
-def test_lock_table(sql: SqlSession, other: SqlSession) -> None:
+def test_lock_table_excludes_conflicting_modes(sql: SqlSession, other: SqlSession) -> None:
     with pytest.raises(e.NoActiveTransaction) as caught:
         sql.execute("LOCK TABLE job")
     assert caught.value.sqlstate == "25P01"
@@ -193,7 +193,7 @@ def test_lock_table_refuses_the_commit_when_another_has_written(sql: SqlSession,
 
 
 @pytest.mark.parametrize("text", ["LOCK TABLE", "LOCK TABLE job IN A MODE", "LOCK TABLE job IN SHARE", "LOCK job job"])
-def test_wrong_lock_statements(sql: SqlSession, text: str) -> None:
+def test_malformed_lock_statements_are_syntax_errors(sql: SqlSession, text: str) -> None:
     sql.execute("BEGIN")
     with pytest.raises(e.SyntaxFailure):
         sql.execute(text)

@@ -48,7 +48,7 @@ def outcome(sql: SqlSession, expression: str) -> str:
     return repr(value) if isinstance(value, str) and " " in value else str(value)
 
 
-def test_expressions(sql: SqlSession) -> None:
+def test_expressions_give_postgresqls_results(sql: SqlSession) -> None:
     wanted = dict(item.strip().split(" -> ") for item in VALUES.strip().replace("\n", ";").split(";"))
     assert {expression: outcome(sql, expression) for expression in wanted} == wanted
 
@@ -67,7 +67,7 @@ def test_order_conditions_and_groups_with_and_without_an_index(sql: SqlSession) 
         sql.execute("CREATE INDEX IF NOT EXISTS t_n ON t (n)")
 
 
-def test_aggregates(sql: SqlSession) -> None:
+def test_aggregates_pass_on_nan_and_infinity(sql: SqlSession) -> None:
     def of(aggregates: str, where: str) -> list[str]:
         return list(map(str, sql.execute(f"SELECT {aggregates} FROM t WHERE {where}").fetchone() or ()))
     every = "sum(n), avg(n), stddev(n), var_pop(n)"

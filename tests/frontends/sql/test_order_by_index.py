@@ -29,7 +29,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 @pytest.mark.parametrize("order", ORDERS)
 @pytest.mark.parametrize("table", ["up", "down", "song"])
-def test_first_rows(db: phantomdb.Database, table: str, order: str) -> None:
+def test_an_index_gives_the_first_rows_without_a_sort(db: phantomdb.Database, table: str, order: str) -> None:
     numbers = sorted((n for n in map(value, range(3000)) if n is not None), reverse="DESC" in order)
     expected = [None] * 5 + numbers if "FIRST" in order else numbers + [None] * 5
     text = f"SELECT n FROM {table} ORDER BY {order} LIMIT 8 OFFSET 2"

@@ -34,7 +34,7 @@ def db() -> Iterator[phantomdb.Database]:
     ("crypt('a', NULL)", None),
     ("left(gen_salt('xdes'), 5)", "_J9.."),
 ])
-def test_values(db: phantomdb.Database, call: str, value: Any) -> None:
+def test_functions_give_postgresqls_values(db: phantomdb.Database, call: str, value: Any) -> None:
     assert db.sql(f"SELECT {call}").fetchall() == [(value,)]
 
 
@@ -47,7 +47,7 @@ def test_values(db: phantomdb.Database, call: str, value: Any) -> None:
     ("gen_random_bytes(0)", "39000"),
     ("crypt('a', gen_salt('bf', 31))", "54000"),             # PostgreSQL would compute for days
 ])
-def test_errors(db: phantomdb.Database, call: str, sqlstate: str) -> None:
+def test_wrong_arguments_have_postgresqls_sqlstates(db: phantomdb.Database, call: str, sqlstate: str) -> None:
     with pytest.raises(phantomdb.PhantomError) as raised:
         db.sql(f"SELECT {call}")
     assert raised.value.sqlstate == sqlstate

@@ -21,7 +21,7 @@ def sql() -> Iterator[SqlSession]:
 
 
 @pytest.mark.parametrize("query, expected", QUERIES, ids=[query for query, _ in QUERIES])
-def test_queries(sql: SqlSession, query: str, expected: list[tuple[Any, ...]]) -> None:
+def test_each_clause_gives_postgresqls_rows(sql: SqlSession, query: str, expected: list[tuple[Any, ...]]) -> None:
     rows = sql.execute(query).fetchall()
     assert (rows if "ORDER BY" in query else sorted(rows)) == expected
 
@@ -66,7 +66,8 @@ def test_a_function_of_null_computes_nothing_else(sql: SqlSession, expression: s
     ("SELECT * FROM item TABLESAMPLE BERNOULLI (10) REPEATABLE (1)", "0A000", None),
     ("SELECT " + "abs(" * 5000 + "1" + ")" * 5000, "54001", None),
 ])
-def test_errors(sql: SqlSession, query: str, sqlstate: str, position: int | None) -> None:
+def test_errors_have_their_sqlstate_and_position(sql: SqlSession, query: str, sqlstate: str,
+                                                 position: int | None) -> None:
     with pytest.raises(QueryError) as caught:
         sql.execute(query)
     assert caught.value.sqlstate == sqlstate
@@ -84,7 +85,7 @@ def test_errors(sql: SqlSession, query: str, sqlstate: str, position: int | None
     ("SELECT ? || ?", ["a", "b"], "ab"),
     ("SELECT ? + 1", [1], 2),
 ])
-def test_parameters(sql: SqlSession, query: str, parameters: Any, expected: Any) -> None:
+def test_each_style_of_parameters_is_bound(sql: SqlSession, query: str, parameters: Any, expected: Any) -> None:
     assert sql.execute(query, parameters).scalar() == expected
 
 
@@ -95,7 +96,7 @@ def test_a_parameter_is_never_part_of_the_text(sql: SqlSession) -> None:
     assert sql.execute("SELECT count(*) FROM item").scalar() == 3
 
 
-def test_output_names(sql: SqlSession) -> None:
+def test_output_columns_get_postgresqls_names(sql: SqlSession) -> None:
     result = sql.execute("SELECT id, id + 1, count(*) OVER (), 'a'::text, (SELECT 1 AS x), CASE WHEN true THEN 1 END, "
                          "id AS \"Mixed\", coalesce(id, 1) FROM item")
     assert result.names == ("id", "?column?", "count", "text", "x", "case", "Mixed", "coalesce")

@@ -26,7 +26,7 @@ def rows(sql: SqlSession, text: str, *parameters: object) -> list[tuple[object, 
     return sql.execute(text, parameters).fetchall()
 
 
-def test_rows_are_moved(sql: SqlSession) -> None:
+def test_a_delete_in_with_feeds_an_insert(sql: SqlSession) -> None:
     moved = rows(sql, "WITH moved AS (DELETE FROM item WHERE n = 0 RETURNING *) "
                       "INSERT INTO archive SELECT * FROM moved RETURNING id, tags")
     assert moved == [(3, ["t3"]), (6, ["t6"]), (9, ["t9"])]

@@ -34,7 +34,8 @@ def kept(sql: SqlSession) -> list[int]:
     ("INSERT INTO t VALUES (1); SAVEPOINT a; INSERT INTO t VALUES (2)", "25P01", []),
     ("INSERT INTO t VALUES (1); VACUUM t; INSERT INTO t VALUES (2); SELECT 1 / 0", "22012", [1]),
 ])
-def test_what_stays(sql: SqlSession, text: str, sqlstate: str, expected: list[int]) -> None:
+def test_an_error_undoes_the_statements_of_its_transaction(sql: SqlSession, text: str, sqlstate: str,
+                                                           expected: list[int]) -> None:
     found = ""
     try:
         sql.execute(text)

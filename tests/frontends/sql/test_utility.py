@@ -46,7 +46,7 @@ def show(sql: SqlSession, name: str) -> Any:
     ("BEGIN TRANSACTION ISOLATION LEVEL READ UNCOMMITTED NOT DEFERRABLE", "read uncommitted", "off"),
     ("BEGIN READ ONLY DEFERRABLE", "serializable", "on"),
 ])
-def test_begin(sql: SqlSession, text: str, isolation: str, is_read_only: str) -> None:
+def test_begin_sets_isolation_and_access(sql: SqlSession, text: str, isolation: str, is_read_only: str) -> None:
     assert sql.execute(text).tag == "BEGIN"
     assert sql.session.in_transaction
     assert show(sql, "transaction_isolation") == isolation and show(sql, "TRANSACTION ISOLATION LEVEL") == isolation
@@ -68,14 +68,14 @@ def test_a_transaction_that_only_reads(sql: SqlSession) -> None:
 
 
 @pytest.mark.parametrize("end", ["COMMIT", "END", "COMMIT WORK", "end transaction", "COMMIT AND NO CHAIN"])
-def test_commit(sql: SqlSession, end: str) -> None:
+def test_each_spelling_of_commit_keeps_the_rows(sql: SqlSession, end: str) -> None:
     sql.execute("BEGIN; INSERT INTO t VALUES (1)")
     assert sql.execute(end).tag == "COMMIT"
     assert not sql.session.in_transaction and values(sql, "SELECT a FROM t") == [1]
 
 
 @pytest.mark.parametrize("end", ["ROLLBACK", "ABORT", "ROLLBACK WORK", "abort transaction"])
-def test_rollback(sql: SqlSession, end: str) -> None:
+def test_each_spelling_of_rollback_drops_the_rows(sql: SqlSession, end: str) -> None:
     sql.execute("BEGIN; INSERT INTO t VALUES (1)")
     assert sql.execute(end).tag == "ROLLBACK"
     assert not sql.session.in_transaction and values(sql, "SELECT a FROM t") == []
@@ -122,7 +122,7 @@ def test_a_failed_transaction_ends_in_a_rollback(sql: SqlSession) -> None:
     assert values(sql, "SELECT a FROM t") == []
 
 
-def test_savepoints(sql: SqlSession) -> None:
+def test_savepoints_undo_or_are_refused(sql: SqlSession) -> None:
     sql.execute("BEGIN; INSERT INTO t VALUES (1); SAVEPOINT s; INSERT INTO t VALUES (2)")
     sql.execute("SAVEPOINT s; INSERT INTO t VALUES (3); RELEASE SAVEPOINT s; ROLLBACK TO SAVEPOINT s")
     assert values(sql, "SELECT a FROM t") == [1]
@@ -145,7 +145,7 @@ def test_isolation_is_set_before_the_first_query(sql: SqlSession) -> None:
     assert show(sql, "transaction_isolation") == "repeatable read"
 
 
-def test_deferred_constraints(sql: SqlSession) -> None:
+def test_set_constraints_defers_checks_to_the_commit(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE child (a int CONSTRAINT to_t REFERENCES t DEFERRABLE, "
                 "b int CONSTRAINT hard REFERENCES t)")
     with pytest.raises(e.ForeignKeyViolation):
@@ -181,7 +181,7 @@ def test_deferred_constraints(sql: SqlSession) -> None:
     ("SET default_transaction_isolation TO 'read committed'", "default_transaction_isolation", "read committed"),
     ("SELECT 1", "server_version_num", "150000"),
 ])
-def test_set_and_show(sql: SqlSession, text: str, name: str, shown: str) -> None:
+def test_show_gives_what_set_has_set(sql: SqlSession, text: str, name: str, shown: str) -> None:
     sql.execute(text)
     assert show(sql, name) == shown
 
@@ -200,7 +200,7 @@ def test_settings_have_effects(sql: SqlSession) -> None:
         sql.execute("SELECT count(*) FROM generate_series(1, 100000) a, generate_series(1, 1000000) b").fetchall()
 
 
-def test_reset(sql: SqlSession) -> None:
+def test_reset_restores_defaults(sql: SqlSession) -> None:
     sql.execute("SET timezone = 'Asia/Tokyo'; SET statement_timeout = 5; SET search_path = x; SET app.a = 'b'")
     sql.execute("RESET timezone")
     assert show(sql, "timezone") == "UTC" and show(sql, "statement_timeout") == "5ms"
@@ -228,7 +228,7 @@ def test_settings_that_cannot_be(sql: SqlSession, text: str, kind: type[Exceptio
     assert sql.session.settings == before
 
 
-def test_show_all(sql: SqlSession) -> None:
+def test_show_all_lists_the_settings(sql: SqlSession) -> None:
     sql.execute("SET application_name = 'me'")
     result = sql.execute("SHOW ALL")
     assert result.names == ("name", "setting", "description")
@@ -263,7 +263,7 @@ def test_local_settings_end_with_the_transaction(sql: SqlSession) -> None:
 
 # -------------------------------------------------------------------- prepared statements
 
-def test_prepared_statements(sql: SqlSession) -> None:
+def test_prepared_statements_run_with_their_arguments(sql: SqlSession) -> None:
     sql.execute("PREPARE add (int, text) AS INSERT INTO t VALUES ($1, $2) RETURNING a")
     assert values(sql, "EXECUTE add (1 + 1, upper('x'))") == [2]
     assert values(sql, "EXECUTE add (?, ?)", 3, "y") == [3]
@@ -286,13 +286,13 @@ def test_prepared_statements(sql: SqlSession) -> None:
         sql.execute("PREPARE p AS BEGIN")
 
 
-def test_declared_types_convert(sql: SqlSession) -> None:
+def test_declared_types_convert_the_arguments(sql: SqlSession) -> None:
     sql.execute("PREPARE p (numeric(5,1), date) AS SELECT pg_typeof($1), $2 + 1")
     assert [str(value) for value in sql.execute("EXECUTE p ('1.26', '2024-01-31')").fetchall()[0]] == [
         "numeric", "2024-02-01"]
 
 
-def test_discard(sql: SqlSession) -> None:
+def test_discard_all_resets_the_session(sql: SqlSession) -> None:
     sql.execute("PREPARE p AS SELECT 1; SET app.a = 'x'; CREATE SEQUENCE s; SELECT nextval('s')")
     assert sql.execute("DISCARD ALL").tag == "DISCARD ALL"
     assert not sql.prepared and not sql.session.settings
@@ -304,7 +304,7 @@ def test_discard(sql: SqlSession) -> None:
 
 # -------------------------------------------------------------------- upkeep, and what is not there
 
-def test_upkeep(sql: SqlSession, database: phantomdb.Database) -> None:
+def test_checkpoint_and_vacuum_run_outside_transactions(sql: SqlSession, database: phantomdb.Database) -> None:
     sql.execute("INSERT INTO t VALUES (1, 'a')")
     assert sql.execute("CHECKPOINT").tag == "CHECKPOINT" and database.stats()["memtable_entries"] == 0
     for text in ("VACUUM", "VACUUM FULL t", "VACUUM (ANALYZE, VERBOSE OFF) t", "VACUUM ANALYZE"):
@@ -383,7 +383,7 @@ def test_a_transaction_checks_deferred_constraints(database: phantomdb.Database)
     assert database.sql("SELECT count(*) FROM child").scalar() == 0 and not txn.is_open
 
 
-def test_frontends_by_name(database: phantomdb.Database) -> None:
+def test_a_frontend_is_found_by_its_name(database: phantomdb.Database) -> None:
     assert frontend("sql").name == "sql"
     with pytest.raises(e.FeatureNotSupported, match='"klingon"'):
         database.frontend("klingon")

@@ -88,7 +88,8 @@ def sql() -> Iterator[SqlSession]:
     ("SELECT public.j.id, j.id FROM public.j WHERE public.j.t = 'x' OFFSET (0) ROWS FETCH FIRST (1) ROWS ONLY", [],
      (1, 1)),
 ])
-def test_values(sql: SqlSession, text: str, parameters: list[Any], expected: tuple[Any, ...]) -> None:
+def test_each_syntax_gives_its_value(sql: SqlSession, text: str, parameters: list[Any],
+                                     expected: tuple[Any, ...]) -> None:
     assert sql.execute(text, parameters).fetchall() == [expected]
 
 
@@ -100,7 +101,7 @@ def test_values(sql: SqlSession, text: str, parameters: list[Any], expected: tup
     ("SELECT make_interval(days => 1, 2)", "42601"), ("SELECT current_setting('nothing')", "42704"),
     ("SELECT set_config('server_version', '1', false)", "22023"),
 ])
-def test_what_is_refused(sql: SqlSession, text: str, sqlstate: str) -> None:
+def test_wrong_values_have_their_sqlstates(sql: SqlSession, text: str, sqlstate: str) -> None:
     with pytest.raises(QueryError) as caught:
         sql.execute(text)
     assert caught.value.sqlstate == sqlstate

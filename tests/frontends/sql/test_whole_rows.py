@@ -34,7 +34,7 @@ def db() -> Iterator[phantomdb.Database]:
     ("SELECT count(n) * 10 + count(m) FROM t n FULL JOIN t m ON m.a = n.a", [22]),
     ("SELECT doc FROM joined ORDER BY i", [FULL, EMPTY, None]),
 ])
-def test_whole_rows(db: Any, executor: str, text: str, expected: list[object]) -> None:
+def test_whole_rows_give_postgresqls_values(db: Any, executor: str, text: str, expected: list[object]) -> None:
     session = db.session()
     session.sql(f"SET phantomdb.executor = {executor}")
     assert [value for (value,) in session.sql(text).fetchall()] == expected

@@ -172,7 +172,7 @@ def test_changes_are_seen_as_they_happen(browser: Browser, client: Client) -> No
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_documents(browser: Browser, client: Client) -> None:
+def test_documents_are_shown_and_edited(browser: Browser, client: Client) -> None:
     client.post("/collections/city/insert_many", json={"documents": [
         {"_id": 1, "name": "Ulm", "size": {"people": 126000}, BAD: BAD}, {"_id": 2, "name": "Köln", "big": 2**60 + 1}]})
     ready(browser).press(browser.keys.ESCAPE)

@@ -197,7 +197,7 @@ def test_the_first_page_has_something_to_try(browser: Browser) -> None:
 
 
 @pytest.mark.parametrize("name", ["stock", "shown"])
-def test_live_is_true(tmp_path: Path, browser: Browser, name: str) -> None:
+def test_a_live_page_reports_an_outage_and_catches_up(tmp_path: Path, browser: Browser, name: str) -> None:
     """The page says since when it hears nothing, and has the rows again that changed meanwhile."""
     setup = """CREATE TABLE stock (id integer PRIMARY KEY, state text); INSERT INTO stock VALUES (1, 'plenty');
                CREATE VIEW shown AS SELECT * FROM stock WHERE id < 3"""

@@ -58,7 +58,7 @@ def test_a_query_with_effects_runs_once_even_if_it_is_not_read(server: Server) -
     assert server.db.sql("SELECT nextval('item_id_seq')").scalar() == 3 and client.rows(*tickets) == [(2,)]
 
 
-def test_ingestion(server: Server) -> None:
+def test_ingestion_creates_appends_and_replaces(server: Server) -> None:
     data = pa.table({"n": [1, 2]})
     with adbc(server.flight, server.keys["admin"]) as (_, cursor):
         with pytest.raises(dbapi.Error, match="undefined_table"):
@@ -157,13 +157,13 @@ def test_refusals_have_a_code_and_no_traceback(server: Server, text: str, code: 
     (flight_sql.pack("CommandPreparedStatementQuery", prepared_statement_handle=b"x"), "invalid_argument"),
     (flight_sql.pack("CommandStatementUpdate", query="SELECT 1"), "invalid_argument"),
     (flight_sql.pack("CommandGetCatalogs").replace(b"Catalogs", b"Xdbcinfo"), "feature_not_supported")])
-def test_other_commands(server: Server, command: bytes, code: str) -> None:
+def test_unknown_commands_are_refused(server: Server, command: bytes, code: str) -> None:
     client = server.client(Flight)
     with pytest.raises(Exception, match=code), client.call() as options:
         client.connection.get_flight_info(flight.FlightDescriptor.for_command(command), options)
 
 
-def test_metadata(server: Server) -> None:
+def test_metadata_describes_tables_and_keys(server: Server) -> None:
     server.db.sql("CREATE TABLE entry (id integer, account integer REFERENCES account ON DELETE CASCADE, "
                   "PRIMARY KEY (account, id))")
     with adbc(server.flight, server.keys["reader"]) as (connection, _):
@@ -188,7 +188,7 @@ def test_metadata(server: Server) -> None:
     assert rows("CommandGetImportedKeys", table="account") == []
 
 
-def test_another_database(server: Server) -> None:
+def test_a_client_gets_the_database_that_it_names(server: Server) -> None:
     server.db.sql("CREATE DATABASE other")
     with adbc(server.flight, server.keys["reader"], database="other") as (_, cursor):
         assert cursor.execute("SELECT current_database()").fetchone() == ("other",)

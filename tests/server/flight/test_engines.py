@@ -11,7 +11,7 @@ in_ci = pytest.mark.sample
 
 
 @pytest.mark.parametrize("engine", [pytest.param("sail", marks=in_ci), "jvm"])
-def test_spark(server: Server, engine: str) -> None:
+def test_spark_reads_one_moment_and_writes_rows(server: Server, engine: str) -> None:
     server.db.sql("CREATE TABLE numbers (id bigint PRIMARY KEY)")
     with transfers(server.db):
         printed = run(SPARK_JOB, engine, server.flight, server.keys["admin"],
@@ -24,7 +24,7 @@ def test_spark(server: Server, engine: str) -> None:
 
 
 @pytest.mark.parametrize("name", [pytest.param("polars", marks=in_ci), pytest.param("dask", marks=in_ci), "ray"])
-def test_example(server: Server, name: str) -> None:
+def test_each_engines_example_reads_the_whole_sum(server: Server, name: str) -> None:
     with transfers(server.db):
         printed = run(ROOT / "docs" / "examples" / "partitions" / f"with_{name}.py", server.flight,
                       engine="ray" * (name == "ray"), PHANTOMDB_KEY=server.keys["reader"])

@@ -34,13 +34,13 @@ CASES = [
     (spark.Not(spark.IsNull(("id", "field"))), None)]
 
 
-def test_options() -> None:
+def test_options_are_parsed_or_refused() -> None:
     assert Client.of({"url": "grpc+tls://a:1, b:2"}, 1).urls == ("grpc+tls://a:1", "grpc+tls://b:2")
     with pytest.raises(InvalidArgument, match='"columns" is one'):
         PhantomSource({"colums": "id"})
 
 
-def test_filters(server: Server) -> None:
+def test_a_pushed_filter_selects_the_rows_of_spark(server: Server) -> None:
     server.db.sql('CREATE TABLE t (id integer PRIMARY KEY, "t t" text, r real, n numeric(5, 2), m timestamp(3), '
                   "c char(2))")
     for row in ROWS:

@@ -95,7 +95,7 @@ def test_every_audit_passes(clients: Path, tmp_path: Path) -> None:
     assert [audit for audit in audits if audit["status"] != "ok"] == []
 
 
-def test_subscriptions(clients: Path, tmp_path: Path) -> None:
+def test_graphql_ws_receives_results_and_errors(clients: Path, tmp_path: Path) -> None:
     with serving(tmp_path / "db") as (url, _):
         sql(url, "CREATE TABLE item (id int PRIMARY KEY, name text); INSERT INTO item VALUES (1, 'a'), (2, 'b')")
         client = Client(clients, url)
@@ -121,7 +121,7 @@ def test_subscriptions(clients: Path, tmp_path: Path) -> None:
             client.close()
 
 
-def test_resumed_after_kill(clients: Path, tmp_path: Path) -> None:
+def test_subscriptions_resume_after_a_kill(clients: Path, tmp_path: Path) -> None:
     """Lists begin anew by themselves. The change stream goes on from its token: nothing is missing, nothing twice."""
     changes = "subscription ($since: BigInt) { _changes(since: $since) { token changes { new } } }"
     seen: list[int] = []

@@ -56,7 +56,7 @@ def test_by_id_and_by_text(client: Client) -> None:
     "{ item { id } }", "{ item(limit: 2) { id } }", "{ __schema { types { name } } }", "{", "{ __typename }",
     DOCUMENT.replace("{ name }", "{ price }"), DOCUMENT + "mutation M { deleteItem(where: {}) { id } }",
     "subscription { item(limit: 1) { id } }", "fragment F on Item { id }", "{" * 500 + "}" * 500])
-def test_others_are_refused(client: Client, text: str) -> None:
+def test_other_operations_are_refused(client: Client, text: str) -> None:
     digest = sha256(text.encode()).hexdigest()
     assert ask(client, text) == ask(client, text, digest) == ask(client, id_=digest) == REFUSED
 

@@ -81,7 +81,7 @@ def begun(client: Client, **options: Any) -> Iterator[Socket]:
 @pytest.mark.parametrize("accept, answered", [
     ("", JSON), ("*/*", JSON), (f"{RESPONSE}, {JSON};q=0.9", RESPONSE), (f"{RESPONSE};q=0.5, {JSON}", JSON),
     ("text/html, application/*;q=0.8", JSON), ("text/html", None), (f"{JSON};q=0", None)])
-def test_accept(client: Client, accept: str, answered: str | None) -> None:
+def test_accept_chooses_the_media_type(client: Client, accept: str, answered: str | None) -> None:
     found = client.post("/graphql", json={"query": "{ airline { code } }"}, headers={"accept": accept})
     assert found.status_code == (200 if answered else 406)
     assert found.headers["content-type"] == (answered or JSON)
@@ -95,7 +95,8 @@ def test_accept(client: Client, accept: str, answered: str | None) -> None:
     ({"query": "subscription { airline { code } }"}, 406, 406, "not_acceptable"),
     ({"query": 5}, 400, 400, "malformed_request"), ([], 400, 400, "malformed_request"),
     ({}, 400, 400, "no_query"), ({"query": " " * 100_000}, 413, 413, "too_large")])
-def test_statuses(client: Client, body: Any, json_status: int, response_status: int, code: str) -> None:
+def test_the_status_of_an_error_depends_on_the_media_type(client: Client, body: Any, json_status: int,
+                                                          response_status: int, code: str) -> None:
     for accept, status in ((JSON, json_status), (RESPONSE, response_status)):
         found = client.post("/graphql", json=body, headers={"accept": accept})
         if status != 413:                                    # refused before anybody knows what it is
@@ -103,7 +104,7 @@ def test_statuses(client: Client, body: Any, json_status: int, response_status: 
         assert found.status_code == status
 
 
-def test_get(client: Client) -> None:
+def test_get_runs_queries_and_no_mutations(client: Client) -> None:
     text = "query ($code: String!) { airlineByCode(code: $code) { name } }"
     found = client.get("/graphql", params={"query": text, "variables": '{"code": "AA"}', "operationName": ""})
     assert found.json() == {"data": {"airlineByCode": {"name": "American"}}}
@@ -115,7 +116,7 @@ def test_get(client: Client) -> None:
         assert refused.status_code == 415
 
 
-def test_persisted_queries(client: Client) -> None:
+def test_a_persisted_query_runs_by_its_hash(client: Client) -> None:
     text = "{ airport { code } }"
     extensions = {"persistedQuery": {"version": 1, "sha256Hash": hashlib.sha256(text.encode()).hexdigest()}}
 
@@ -128,7 +129,7 @@ def test_persisted_queries(client: Client) -> None:
     assert ask(query=text) == ask() == {"airport": [{"code": code} for code in ("DEN", "JFK", "LAX")]}
 
 
-def test_events(client: Client) -> None:
+def test_subscriptions_come_as_server_sent_events(client: Client) -> None:
     """text/event-stream."""
     with client.stream("POST", "/graphql", json={"query": "subscription { airportByCode(code: \"LAX\") { name } }"},
                        headers={"accept": "text/event-stream"}) as answer:
@@ -178,7 +179,7 @@ def test_what_breaks_the_protocol(client: Client, monkeypatch: pytest.MonkeyPatc
         assert peer.closed() == code
 
 
-def test_other_protocols(client: Client) -> None:
+def test_an_unknown_subprotocol_is_refused(client: Client) -> None:
     for protocol in (None, "graphql-ws"):
         with raw(client, protocol) as peer:
             assert peer.closed() == 4406

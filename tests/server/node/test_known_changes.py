@@ -60,7 +60,7 @@ def shared(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     return counts
 
 
-def test_many_clients(db: Any, shared: list[int]) -> None:
+def test_commits_of_many_clients_share_their_waits(db: Any, shared: list[int]) -> None:
     def work(me: int) -> None:
         for number in range(50):
             assert db.sql("INSERT INTO item VALUES (?, ?)", [1 + me * 100 + number, number]).row_count == 1

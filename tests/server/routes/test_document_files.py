@@ -32,13 +32,13 @@ def file(client: Client, path: str, accept: str, **arguments: object) -> bytes:
     return answer.content
 
 
-def test_lines(client: Client) -> None:
+def test_documents_are_exported_one_a_line(client: Client) -> None:
     lines = file(client, "many/find", "application/x-ndjson", filter={"even": True}).splitlines()
     assert [json.loads(line) for line in lines] == [{"_id": n, "even": True} for n in range(0, COUNT, 2)]
     assert [json.loads(line) for line in file(client, "mixed/find", "application/x-ndjson").splitlines()] == MIXED
 
 
-def test_table(client: Client) -> None:
+def test_documents_are_exported_as_csv(client: Client) -> None:
     lines = file(client, "many/find", "text/csv", projection={"even": 1}).decode().splitlines()
     assert lines[:3] == ["_id,even", "0,true", "1,false"] and len(lines) == COUNT + 1
     assert file(client, "mixed/find", "text/csv").decode() == (
@@ -46,7 +46,7 @@ def test_table(client: Client) -> None:
         '2,"",2.5,2020-01-02T03:04:05Z,true,,\n5f0000000000000000000001,,9007199254740993,,,"{""a"":[1,null]}",=1+1\n')
 
 
-def test_table_for_people(client: Client) -> None:
+def test_csv_for_spreadsheets_keeps_texts_and_accents(client: Client) -> None:
     """A spreadsheet shows its texts as they are, and reads its accents."""
     text = file(client, "mixed/find", "text/csv;for=spreadsheets").decode()
     assert text.startswith("\ufeff_id,") and ",'=1+1\n" in text
@@ -55,7 +55,7 @@ def test_table_for_people(client: Client) -> None:
     assert answer.content.decode() == "\ufeffa,b,'@x,d,e,f,g\n-1,-0.00000015,'=1+1,'+49 30,'-1+2,-2,'- ü\n"
 
 
-def test_sheet(client: Client) -> None:
+def test_a_sheet_has_numbers_and_no_formulas(client: Client) -> None:
     """Numbers are numbers there, and a text is never a formula."""
     book = CalamineWorkbook.from_filelike(io.BytesIO(file(client, "mixed/find", EXCEL)))
     rows = book.get_sheet_by_index(0).to_python()

@@ -36,7 +36,7 @@ def test_values_go_in_and_come_out(client: Client) -> None:
     assert client.get("/collections/thing/5f0000000000000000000001").json() == document
 
 
-def test_calls(client: Client) -> None:
+def test_each_call_of_a_collection_has_a_route(client: Client) -> None:
     documents = [{"_id": n, "n": n % 3} for n in range(10)]
     assert call(client, "number/insert_many", documents=documents) == {"inserted_ids": list(range(10))}
     assert call(client, "number/update_many", filter={"n": 1}, update={"$set": {"odd": True}}) == {
@@ -48,7 +48,7 @@ def test_calls(client: Client) -> None:
     assert found == {"documents": [{"_id": 6}, {"_id": 3}], "next": None, "truncated": False}
 
 
-def test_pages_and_addresses(client: Client) -> None:
+def test_documents_are_paged_and_found_by_id(client: Client) -> None:
     call(client, "letter/insert_many", documents=[{"_id": letter} for letter in "abcde"])
     answer = client.get("/collections/letter", params={"filter": '{"_id": {"$gt": "a"}}', "limit": 3}).json()
     assert [item["_id"] for item in answer["documents"]] == ["b", "c", "d"]
@@ -79,7 +79,7 @@ def test_one_transaction_of_two_languages(client: Client) -> None:
     ("item/create_index", {"keys": [[]]}, 422), ("item/drop_index", {"index_or_name": [{"a": 1}]}, 422),
     ("item/find", {"sort": [[1]]}, 422), ("$x/find", {}, 422),
     ("item/nothing", {}, 405)])
-def test_what_is_refused(client: Client, path: str, arguments: dict[str, Any], status: int) -> None:
+def test_wrong_calls_get_their_status(client: Client, path: str, arguments: dict[str, Any], status: int) -> None:
     assert call(client, path, status, **arguments)["message"]
 
 

@@ -23,7 +23,7 @@ def load(client: Client, data: bytes, status: int = 200, kind: str = "applicatio
     return answer.json()
 
 
-def test_a_new_table(client: Client) -> None:
+def test_an_upload_is_previewed_and_makes_a_table(client: Client) -> None:
     trial = load(client, FILE, table="fruit", file="fruit.csv", dry_run=True)
     assert trial["shown"] == [["name", "preis"], ["Birne", "1.5"], ["Apfel", "2"]] and trial["rows"] == 0
     assert trial["created"] == "CREATE TABLE fruit (name text, preis double precision)"

@@ -126,7 +126,8 @@ def test_batches_equal_rows(store: phantomdb.Database, made: tuple[list[Kind], l
     (Kind.INTERVAL, {}, pa.month_day_nano_interval()), (Kind.UUID, {}, pa.utf8()), (Kind.JSON, {}, pa.binary()),
     (Kind.ANY, {}, pa.binary()),
 ])
-def test_types(store: phantomdb.Database, kind: Kind, parameters: dict[str, Any], type_: pa.DataType) -> None:
+def test_each_kind_has_its_arrow_type(store: phantomdb.Database, kind: Kind, parameters: dict[str, Any],
+                                      type_: pa.DataType) -> None:
     codec = RecordCodec([kind])
     fill(store, codec, [(None,)])
     table = read(store.kv, codec, [ArrowColumn("c", FROM_RECORD, 0, kind, **parameters)])
@@ -153,7 +154,7 @@ def test_small_numbers_and_intervals(store: phantomdb.Database) -> None:
         (*rows[0][:3], pa.MonthDayNano([14, -3, 5000])), (*rows[1][:3], pa.MonthDayNano([0, 0, -7000]))]
 
 
-def test_nested_lists(store: phantomdb.Database) -> None:
+def test_nested_lists_keep_their_values(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.ARRAY])
     values = [[[1, None], []], [], None, [None, [2]]]
     fill(store, codec, [(value,) for value in values])
@@ -162,7 +163,7 @@ def test_nested_lists(store: phantomdb.Database) -> None:
     assert table.column("c").to_pylist() == values
 
 
-def test_columns_added_later(store: phantomdb.Database) -> None:
+def test_old_rows_show_the_defaults_of_later_columns(store: phantomdb.Database) -> None:
     fill(store, RecordCodec([Kind.INT]), [(1,), (None,)])
     codec = RecordCodec([Kind.INT, Kind.TEXT, Kind.TEXT, Kind.INT, Kind.DECIMAL])
     columns = [ArrowColumn("a", FROM_RECORD, 1, Kind.TEXT, default="new"), ArrowColumn("b", FROM_RECORD, 2, Kind.TEXT),
@@ -173,7 +174,7 @@ def test_columns_added_later(store: phantomdb.Database) -> None:
         ("new", None, 0, Decimal("1.500"), "")] * 2
 
 
-def test_composite_descending_keys(store: phantomdb.Database) -> None:
+def test_composite_descending_keys_are_decoded(store: phantomdb.Database) -> None:
     key = KeyCodec([(Kind.TEXT, True, True), (Kind.DECIMAL, False, False), (Kind.UUID, False, False)])
     rows = [("b\0", Decimal("1.5"), UUID(int=1)), ("a", None, UUID(int=2)), (None, Decimal(-7), UUID(int=3))]
     store.kv.delete_range()
@@ -206,7 +207,8 @@ def test_a_batch_ends_when_its_texts_are_long(store: phantomdb.Database) -> None
     ("1.5", 0, 1), ("0.00001", 2, 5), ("1E-30", 2, 30), ("1.000", 0, None), ("1E+5", 2, None), ("0E-90", 2, None),
     ("1" * 30 + ".5", 2, None), ("-" + "1" * 36 + ".50", 1, None), ("0.0", 38, None), ("123456789012.10", 2, None),
 ])
-def test_scales(store: phantomdb.Database, text: str, scale: int, needed: int | None) -> None:
+def test_a_decimal_that_does_not_fit_reports_the_scale_it_needs(store: phantomdb.Database, text: str, scale: int,
+                                                                needed: int | None) -> None:
     codec = RecordCodec([Kind.DECIMAL])
     fill(store, codec, [(Decimal(text),)])
     column = ArrowColumn("c", FROM_RECORD, 0, Kind.DECIMAL, scale=scale)
@@ -273,7 +275,7 @@ def test_a_transaction_sees_its_own_writes_and_is_validated(store: phantomdb.Dat
     assert isinstance(txn.kv, TransactionKeySpace)
 
 
-def test_snapshots(store: phantomdb.Database) -> None:
+def test_a_reader_sees_its_snapshot_until_that_is_closed(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.INT])
     fill(store, codec, [(1,), (2,)])
     with store.kv.snapshot() as snapshot:
@@ -284,7 +286,7 @@ def test_snapshots(store: phantomdb.Database) -> None:
         next(reader)
 
 
-def test_damaged_rows(store: phantomdb.Database) -> None:
+def test_damaged_rows_raise_corruption(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.TEXT])
     good = codec.encode(("ä",))
     for key, record in [(PREFIX + KEY.encode((1,)), good[:-1]), (PREFIX + KEY.encode((1,)), b""), (PREFIX, good),
@@ -340,12 +342,12 @@ def test_documents_are_as_stored(store: phantomdb.Database) -> None:
     (Kind.INT, {"bits": 8}), (Kind.FLOAT, {"bits": 16}), (Kind.DECIMAL, {"precision": 39}), (Kind.ARRAY, {}),
     (Kind.DECIMAL, {"precision": 2, "scale": 3}), (Kind.NULL, {}), (99, {}),
 ])
-def test_no_such_column(kind: int, parameters: dict[str, Any]) -> None:
+def test_an_impossible_column_is_refused(kind: int, parameters: dict[str, Any]) -> None:
     with pytest.raises(InvalidArgument, match="no such column"):
         ArrowColumn("c", FROM_RECORD, 0, kind, **parameters)
 
 
-def test_wrong_arguments(store: phantomdb.Database) -> None:
+def test_wrong_arguments_are_refused(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.TEXT])
     for columns in ([ArrowColumn("c", FROM_RECORD, 1, Kind.TEXT)], [ArrowColumn("c", FROM_RECORD, 0, Kind.INT)],
                     [ArrowColumn("c", FROM_KEY, 1, Kind.INT)], [ArrowColumn("c", FROM_KEY, 0, Kind.TEXT)]):

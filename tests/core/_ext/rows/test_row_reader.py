@@ -127,7 +127,7 @@ def test_own_writes_come_first(house: House) -> None:
 
 
 @pytest.mark.parametrize("is_own", [False, True])
-def test_large_values(house: House, is_own: bool) -> None:
+def test_large_values_are_read_whole(house: House, is_own: bool) -> None:
     table = house.table("t", {"id": INT, "a": TEXT}, key=["id"])
     text = "x" * 50_000
     with house.work() as made:
@@ -142,7 +142,7 @@ def test_large_values(house: House, is_own: bool) -> None:
     assert reader.get(None, (1,)) == [(1, text)]
 
 
-def test_ranges(house: House) -> None:
+def test_ranges_keep_their_bounds_limit_and_direction(house: House) -> None:
     table = items(house)
     with house.transaction() as rows:
         layout = rows.layout(table)
@@ -183,7 +183,7 @@ def test_unique_entries_of_both_forms(house: House) -> None:
         assert whole(house, layout).through(None, index.keys.codec, *index.keys.range((5, 5))) == [(1, 5, 5)]
 
 
-def test_pairs(house: House) -> None:
+def test_a_pair_joins_a_row_with_its_parent(house: House) -> None:
     table = items(house)
     lines = house.table("line", {"id": INT, "item": INT, "qty": INT}, key=["id"])
     house.insert(lines, (1, 4, 10), (2, None, 20), (3, 99, 30))
@@ -313,7 +313,7 @@ def test_an_index_lookup_validates_entries_and_rows(house: House, change: str) -
 
 # -------------------------------------------------------------------- refusals
 
-def test_wrong_arguments(house: House) -> None:
+def test_wrong_arguments_are_refused(house: House) -> None:
     table = items(house)
     with house.transaction() as rows:
         layout = rows.layout(table)
@@ -345,7 +345,7 @@ def test_an_entry_without_its_row(house: House) -> None:
         whole(house, layout).through(None, index.keys.codec, *index.keys.range((1,)))
 
 
-def test_a_closed_database() -> None:
+def test_reading_a_closed_database_raises() -> None:
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
         house = House(db)
         table = items(house)

@@ -172,7 +172,7 @@ def test_many_rows_see_what_the_transaction_wrote_before(house: House) -> None:
     house.check(table)
 
 
-def test_wrong_rows(house: House) -> None:
+def test_wrong_rows_are_refused_and_write_nothing(house: House) -> None:
     insert = inserter(house, numbers(house))
     with house.database.transaction() as transaction:
         for row in ({"id": 1, "a": 2}, "ab", 1, (1,), ("1", 2)):

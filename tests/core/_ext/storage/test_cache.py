@@ -28,7 +28,7 @@ def block(number: int) -> bytes:
     return bytes([number % 256]) * FRAME
 
 
-def test_insert_and_get() -> None:
+def test_an_inserted_block_is_found() -> None:
     cache = CacheProbe(10 * CHARGE, 4)
     assert cache.get(1) is None
     assert cache.insert(1, block(1)) == block(1)
@@ -122,7 +122,7 @@ def test_drop_empties_a_range_of_slots() -> None:
 
 
 @given(st.lists(st.tuples(st.sampled_from(["insert", "get", "drop", "charge"]), st.integers(0, 19)), max_size=150))
-def test_against_model(steps: list[tuple[str, int]]) -> None:
+def test_any_history_keeps_the_bytes_and_the_budget(steps: list[tuple[str, int]]) -> None:
     """A slot holds its own bytes or nothing, `used` is the sum of what is there, the budget holds."""
     cache = CacheProbe(6 * CHARGE, 20)
     charged = 0

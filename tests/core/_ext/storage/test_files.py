@@ -41,7 +41,7 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Place:
     return BridgedFileSystem(MemoryFileSystem()), "/"
 
 
-def test_write_and_read(place: Place) -> None:
+def test_written_bytes_are_read_back(place: Place) -> None:
     fs, folder = place
     with fs.open(f"{folder}/a", CREATE) as file:
         file.pwrite(b"hello", 0)
@@ -55,7 +55,7 @@ def test_write_and_read(place: Place) -> None:
     assert fs.size(f"{folder}/a") == 12
 
 
-def test_open_modes(place: Place) -> None:
+def test_each_mode_of_opening_does_what_it_says(place: Place) -> None:
     fs, folder = place
     path = f"{folder}/a"
     for mode in (READ, WRITE):
@@ -77,7 +77,7 @@ def test_open_modes(place: Place) -> None:
         fs.open(path, 99)
 
 
-def test_closed_file_refuses(place: Place) -> None:
+def test_a_closed_file_refuses_calls(place: Place) -> None:
     fs, folder = place
     file = fs.open(f"{folder}/a", CREATE)
     file.close()
@@ -92,7 +92,7 @@ def test_closed_file_refuses(place: Place) -> None:
         File()
 
 
-def test_names(place: Place) -> None:
+def test_files_are_listed_renamed_and_removed(place: Place) -> None:
     fs, folder = place
     fs.write_file_atomically(f"{folder}/b", b"B")
     fs.write_file_atomically(f"{folder}/a", b"A")
@@ -112,7 +112,7 @@ def test_names(place: Place) -> None:
     fs.sync_dir(folder)
 
 
-def test_missing_names(place: Place) -> None:
+def test_a_missing_file_is_named_in_the_error(place: Place) -> None:
     fs, folder = place
     missing = f"{folder}/missing"
     calls: list[Callable[[], object]] = [
@@ -157,7 +157,7 @@ def test_allocate_reserves_space(tmp_path: Path) -> None:
     assert os.stat(tmp_path / "a").st_blocks * 512 >= 1 << 20
 
 
-def test_truncate(place: Place) -> None:
+def test_truncate_cuts_and_extends_with_zeros(place: Place) -> None:
     fs, folder = place
     with fs.open(f"{folder}/a", CREATE) as file:
         file.pwrite(b"123456", 0)
@@ -375,7 +375,7 @@ def test_long_paths_and_messages_are_cut_not_overrun() -> None:
     assert len(str(caught.value)) < 1000
 
 
-def test_parallel_writers(place: Place) -> None:
+def test_parallel_writers_keep_to_their_ranges(place: Place) -> None:
     fs, folder = place
     with fs.open(f"{folder}/a", CREATE) as file:
         def work(number: int) -> None:

@@ -89,7 +89,7 @@ def test_dropped_guard_frees_the_rest() -> None:
 
 
 @given(st.lists(st.sampled_from(["enter", "leave oldest", "leave newest", "defer", "poll"]), max_size=200))
-def test_against_model(steps: list[str]) -> None:
+def test_an_item_is_freed_only_after_its_readers_have_left(steps: list[str]) -> None:
     """An item goes only when all who were inside at its unlinking have left."""
     guard = GuardProbe()
     inside: dict[int, int] = {}      # reader -> token

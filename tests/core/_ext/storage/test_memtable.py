@@ -62,7 +62,7 @@ def check_equal(memtable: MemtableHandle, model: Model, targets: list[bytes]) ->
 
 
 @given(commits, st.lists(keys, max_size=5))
-def test_equals_model(inserted: list[Entry], targets: list[bytes]) -> None:
+def test_any_history_equals_the_model(inserted: list[Entry], targets: list[bytes]) -> None:
     memtable, model = build(inserted)
     check_equal(memtable, model, targets + [entry[0] for entry in inserted])
     assert memtable.entry_count == len(inserted)
@@ -86,7 +86,7 @@ def test_deferred_order_gives_the_same_memtable(inserted: list[Entry], start: in
 @given(commits,
        st.lists(st.one_of(st.sampled_from(["first", "last", "next", "next_key", "previous"]),
                           st.tuples(st.sampled_from(["seek", "seek_before"]), keys)), max_size=30))
-def test_cursor_moves(inserted: list[Entry], moves: list[str | tuple[str, bytes]]) -> None:
+def test_a_cursor_moves_as_in_a_sorted_list(inserted: list[Entry], moves: list[str | tuple[str, bytes]]) -> None:
     memtable, model = build(inserted)
     rows = model.rows()
     cursor = MemtableCursor(memtable)
@@ -130,7 +130,7 @@ def test_an_older_version_than_there_is_is_refused() -> None:
     assert memtable.scan() == model.rows()
 
 
-def test_an_empty_memtable() -> None:
+def test_an_empty_memtable_scans_as_empty() -> None:
     memtable = MemtableHandle(1)
     assert memtable.capacity == 4096         # raised to the least that makes sense
     cursor = MemtableCursor(memtable)

@@ -122,7 +122,7 @@ def test_runs_in_one_source_and_moves_that_end_them(seed: int) -> None:
                     assert move() == model.to(model.at + step)
 
 
-def test_no_sources() -> None:
+def test_a_merge_of_no_sources_is_empty() -> None:
     probe = CursorProbe([])
     assert probe.first() is probe.last() is probe.seek(b"a") is probe.seek_before(b"a") is probe.next() is None
 

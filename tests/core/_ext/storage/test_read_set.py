@@ -15,7 +15,7 @@ from phantomdb.core.errors import InvalidArgument, LimitExceeded
 keys_of_few_letters = st.binary(max_size=3).map(lambda key: bytes(byte % 4 for byte in key))
 
 
-def test_empty() -> None:
+def test_a_new_read_set_is_empty() -> None:
     read_set = ReadSetProbe()
     assert read_set.keys_read() == []
     assert read_set.ranges_read() == []
@@ -45,7 +45,7 @@ def test_keys_with_one_hash_are_told_apart(pairs: list[tuple[bytes, int]]) -> No
     assert [(key, hash_value) for key, hash_value, _ in read_set.keys_read()] == list(hash_of.items())
 
 
-def test_many_keys() -> None:
+def test_many_keys_are_kept_once_and_in_order() -> None:
     read_set = ReadSetProbe()
     keys = [b"key %d" % i for i in range(20_000)]
     for key in keys + keys[::-1]:
@@ -54,7 +54,7 @@ def test_many_keys() -> None:
     assert read_set.arena_bytes() == sum(map(len, keys))
 
 
-def test_limit_of_keys() -> None:
+def test_keys_beyond_the_limit_become_a_range() -> None:
     read_set = ReadSetProbe(limit_keys=3)
     for key in (b"table a", b"table b", b"table c", b"table a"):
         read_set.add_key(key)
@@ -111,7 +111,7 @@ def refused(call: Callable[[], object]) -> bool:
     return False
 
 
-def test_a_scan_forward() -> None:
+def test_a_forward_scan_widens_one_range() -> None:
     read_set = ReadSetProbe()
     index = read_set.begin_range(b"b", b"b")
     assert read_set.ranges_read() == [(b"b", b"b")]
@@ -127,7 +127,7 @@ def test_a_scan_forward() -> None:
     assert read_set.arena_bytes() == size
 
 
-def test_a_scan_backwards() -> None:
+def test_a_backward_scan_widens_one_range() -> None:
     read_set = ReadSetProbe()
     index = read_set.begin_range(b"y", None)
     for row in (b"x", b"m" * 50, b""):

@@ -278,7 +278,7 @@ def test_keys_of_one_partition_spread_over_the_buckets(tmp_path: Path) -> None:
 
 # ---- caches
 
-def test_lookups_without_reading(tmp_path: Path) -> None:
+def test_a_cached_only_lookup_refuses_to_read_the_disk(tmp_path: Path) -> None:
     entries = counted(100)
     tables, table = make(tmp_path / "t", entries)
     with pytest.raises(BlockingIOError):

@@ -98,7 +98,7 @@ def test_values_around_the_copied_size_and_a_big_one(tmp_path: Path) -> None:
     assert ValueFile(PosixFileSystem(), str(tmp_path / "000000000002.values")).verify() == 1
 
 
-def test_rolling_and_removing() -> None:
+def test_a_removed_value_file_cannot_be_read() -> None:
     disk = memory_disk()
     values = ValueLogProbe(BridgedFileSystem(disk), ROOT, MIB)
     assert values.roll() == 0

@@ -79,7 +79,7 @@ def apply(write_set: WriteSetProbe, kind: int, key: bytes, value: bytes) -> None
         write_set.put(key, value, kind == POINTER)
 
 
-def test_empty() -> None:
+def test_a_new_write_set_is_empty() -> None:
     write_set = WriteSetProbe()
     assert len(write_set) == 0
     assert write_set.payload() == b""
@@ -161,7 +161,7 @@ def test_other_tables_are_known_to_be_untouched() -> None:
     assert not write_set.may_have(b"t\0\0\0\6", b"t\0\0\0\7") and not write_set.may_have(b"t\0\0\0\4", b"t\0\0\0\5")
 
 
-def test_the_index_grows() -> None:
+def test_all_keys_are_found_after_the_index_grows() -> None:
     write_set, sizes = WriteSetProbe(), set()
     for i in range(3000):
         write_set.put(b"key %05d" % i, b"v" * 200)
@@ -202,7 +202,7 @@ def test_a_scan_passes_over_later_writes_in_the_same_index() -> None:
     assert list(scan) == [(b"a", 1, PUT, b"1")]
 
 
-def test_savepoints() -> None:
+def test_a_rollback_to_a_mark_undoes_later_writes() -> None:
     write_set = WriteSetProbe()
     write_set.put(b"a", b"1")
     first = write_set.mark()

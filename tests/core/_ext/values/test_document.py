@@ -24,7 +24,7 @@ EXAMPLE = {"a": [10, {"b": "x", "": None}], "n": 1.5, "d": Decimal("1.50")}
 
 
 @given(DOCUMENTS)
-def test_round_trip(value: Any) -> None:
+def test_a_decoded_document_equals_the_encoded_one(value: Any) -> None:
     assert same(value, document.decode(document.encode(value)))
 
 
@@ -52,13 +52,13 @@ def test_every_path_leads_to_its_value(value: Any) -> None:
     (("a", -3), document.MISSING), (("a", "b"), document.MISSING), ((0,), document.MISSING),
     (("n", "x"), document.MISSING), (("aa",), document.MISSING), ((), EXAMPLE),
 ])
-def test_paths(path: tuple[str | int, ...], found: object) -> None:
+def test_a_path_reads_one_value(path: tuple[str | int, ...], found: object) -> None:
     assert document.get(document.encode(EXAMPLE), path) == found
     assert repr(document.MISSING) == "MISSING"
 
 
 @given(JSON_VALUES)
-def test_json_text(value: Any) -> None:
+def test_json_text_equals_that_of_the_standard_library(value: Any) -> None:
     text = document.to_json_text(document.encode(value)).decode()
     assert json.loads(text) == value
     assert text == json.dumps(value, ensure_ascii=False, separators=(",", ":"))
@@ -88,7 +88,7 @@ def test_json_text_of_intervals(value: Interval) -> None:
 
 
 @given(st.dates(), st.integers(0, 86_399_999_999))
-def test_moments_as_text(day: datetime.date, microseconds: int) -> None:
+def test_moments_become_iso_text(day: datetime.date, microseconds: int) -> None:
     moment = datetime.datetime.combine(day, datetime.time()) + datetime.timedelta(microseconds=microseconds)
     text = json.loads(document.to_json_text(document.encode(moment)))
     assert datetime.datetime.fromisoformat(text.ljust(26, "0") if "." in text else text) == moment
@@ -101,7 +101,7 @@ def nested(depth: int) -> Any:
     return value
 
 
-def test_depth() -> None:
+def test_too_deep_nesting_is_refused() -> None:
     deepest = nested(document.MAX_DEPTH)
     data = document.encode(deepest)
     assert document.decode(data) == deepest
@@ -124,7 +124,7 @@ def test_a_list_that_holds_itself() -> None:
 
 
 @pytest.mark.parametrize("count", [0, 1, 127, 128, 255, 256, 65_535, 65_536])
-def test_widths(count: int) -> None:
+def test_containers_of_each_offset_width_are_read_back(count: int) -> None:
     for value in ([None] * count, {str(number): number for number in range(count)}, ["x" * count, 1]):
         data = document.encode(value)
         assert document.decode(data) == value

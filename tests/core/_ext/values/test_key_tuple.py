@@ -101,7 +101,7 @@ def test_equal_numbers_of_any_have_one_key(value: Any, decoded: Any) -> None:
     (Kind.INT, 2**63 - 1, 9), (Kind.INT, -(2**63), 9), (Kind.FLOAT, 1.5, 8), (Kind.TEXT, "abc", 4), (Kind.TEXT, "", 2),
     (Kind.UUID, UUID(int=5 << 120), 16), (Kind.BOOL, True, 1),
 ])
-def test_sizes(kind: Kind, value: Any, size: int) -> None:
+def test_keys_have_their_documented_sizes(kind: Kind, value: Any, size: int) -> None:
     assert len(key(kind, value)) == size
     assert len(key(kind, value, is_descending=True)) == size
 
@@ -127,12 +127,12 @@ def test_equal_intervals_keep_their_parts() -> None:
 
 @pytest.mark.parametrize(("kind", "value"), [(Kind.INT, True), (Kind.INT, 1.0), (Kind.DATE, datetime.datetime.now()),
                                              (Kind.ARRAY, {}), (Kind.TIMESTAMPTZ, datetime.datetime.now())])
-def test_wrong_types(kind: Kind, value: Any) -> None:
+def test_wrong_types_are_refused(kind: Kind, value: Any) -> None:
     with pytest.raises(TypeError):
         key(kind, value)
 
 
-def test_wrong_arguments() -> None:
+def test_wrong_arguments_are_refused() -> None:
     codec = KeyCodec([(Kind.INT, False, False)] * 2)
     with pytest.raises(OverflowError):
         codec.encode((2**63, 0))

@@ -30,7 +30,7 @@ def rows(draw: st.DrawFn) -> tuple[list[Kind], tuple[Any, ...]]:
 
 
 @given(rows())
-def test_round_trip(made: tuple[list[Kind], tuple[Any, ...]]) -> None:
+def test_a_decoded_row_equals_the_encoded_one(made: tuple[list[Kind], tuple[Any, ...]]) -> None:
     kinds, row = made
     codec = RecordCodec(kinds)
     data = codec.encode(row)
@@ -97,7 +97,7 @@ def test_moments_come_back_in_utc() -> None:
     (Kind.TIMESTAMPTZ, datetime.datetime(2024, 1, 1)), (Kind.TIME, datetime.time(1, tzinfo=UTC)),
     (Kind.INTERVAL, (1, 2, 3)), (Kind.UUID, "0"), (Kind.ARRAY, {}), (Kind.JSON, {1: 2}), (Kind.JSON, object()),
 ])
-def test_wrong_types(kind: Kind, value: Any) -> None:
+def test_wrong_types_are_refused(kind: Kind, value: Any) -> None:
     with pytest.raises(TypeError):
         RecordCodec([kind]).encode((value,))
 
@@ -114,7 +114,7 @@ def test_a_long_int_in_a_document_is_a_decimal(number: int) -> None:
     (Kind.INT, 2**63), (Kind.INT, -(2**63) - 1), (Kind.INTERVAL, Interval(2**31, 0, 0)),
     (Kind.INTERVAL, Interval(0, 0, -(2**63))),
 ])
-def test_out_of_range(kind: Kind, value: Any) -> None:
+def test_values_out_of_range_are_refused(kind: Kind, value: Any) -> None:
     with pytest.raises(OverflowError):
         RecordCodec([kind]).encode((value,))
 
@@ -124,7 +124,7 @@ def test_json_null_is_a_value() -> None:
     assert codec.decode(codec.encode((JSON_NULL, None))) == (JSON_NULL, None)
 
 
-def test_wrong_arguments() -> None:
+def test_wrong_arguments_are_refused() -> None:
     codec = RecordCodec([Kind.INT, Kind.TEXT])
     with pytest.raises(ValueError, match="1 values"):
         codec.encode((1,))
@@ -178,7 +178,7 @@ def mixed(random_: random.Random) -> tuple[Any, ...]:
 @pytest.mark.parametrize(("kinds", "make"), [
     (FLIGHTS, flight), ([Kind.INT, Kind.FLOAT, Kind.TEXT, Kind.BOOL, Kind.TEXT, Kind.JSON], mixed),
 ])
-def test_size_beside_msgpack(kinds: list[Kind], make: Any) -> None:
+def test_records_are_about_as_small_as_msgpack(kinds: list[Kind], make: Any) -> None:
     random_, codec = random.Random(3), RecordCodec(kinds)
     made = [make(random_) for _ in range(500)]
     ours = sum(len(codec.encode(row)) for row in made)

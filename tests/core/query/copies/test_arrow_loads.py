@@ -76,8 +76,8 @@ def all_ways(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, definition
 
 
 @pytest.mark.parametrize(("type_", "values", "is_by_arrow"), CASES, ids=[case[0] for case in CASES])
-def test_values(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, type_: str, values: pa.Array,
-                is_by_arrow: bool) -> None:
+def test_arrow_columns_store_the_same_values_as_rows(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
+                                                     type_: str, values: pa.Array, is_by_arrow: bool) -> None:
     column = pa.concat_arrays([values, pa.nulls(1, values.type), values]).slice(1)       # with a NULL and an offset
     index = "" if type_ in ("jsonb", "int[]") else "; CREATE INDEX ON l (v DESC)"
     all_ways(database, monkeypatch, f"(id int PRIMARY KEY, v {type_}){index}",
@@ -94,8 +94,8 @@ def test_values(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, t
     ("(a int CHECK (1 / (a - 1) < 5), b text)", "row 3"), ("(a int, b text, c int DEFAULT 2, CHECK (a <> c))", "row 2"),
     ("(a int PRIMARY KEY, b text, c serial CHECK (c > 0))", None),
     ("(a int, b text, c serial); ALTER SEQUENCE l_c_seq MAXVALUE 2", "row 3")])
-def test_definitions(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, definition: str, error: str | None
-                     ) -> None:
+def test_both_paths_obey_the_same_table_definitions(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
+                                                    definition: str, error: str | None) -> None:
     outcome = all_ways(database, monkeypatch, definition, pa.table({"a": [3, 2, 1], "b": ["x", None, "z"]}))
     assert isinstance(outcome, list) if error is None else outcome[1].startswith(error)
 

@@ -98,7 +98,7 @@ def test_a_copy_is_brought_forward(db: phantomdb.Database, key: str | None, coun
     assert by_copy(db, text) == [(102 - count, 114 - count)] and made(db) == 2
 
 
-def test_identities_of_rows() -> None:
+def test_row_identities_are_short_keys_or_their_siphash() -> None:
     """The value for the long key is that of SipHash's reference implementation."""
     import pyarrow as pa
     columns = [ArrowColumn(name, FROM_IDENTITY, half, int(Kind.INT)) for half, name in enumerate(("high", "low"))]

@@ -258,7 +258,7 @@ def test_answers_that_duckdb_takes_from_the_statistics_of_row_groups(seed: int, 
         db.close()
 
 
-def test_dashboards_beside_writers(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_queries_beside_writers_see_one_moment(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     """Transfers keep the sum, so a query that mixed two moments would show it."""
     monkeypatch.setattr(keeper, "FEW_CHANGES", ROWS)
     monkeypatch.setattr(keeper, "PENDING_CHANGES", 200)

@@ -148,7 +148,7 @@ def test_a_statement_by_itself_is_run_again(db: phantomdb.Database, monkeypatch:
     assert sql.execute("SELECT name, price FROM item WHERE id = 1").fetchall() == [("mine", 9.0)]
 
 
-def test_a_joined_transaction(db: phantomdb.Database, runs: list[bool]) -> None:
+def test_a_fast_read_sees_the_writes_of_its_transaction(db: phantomdb.Database, runs: list[bool]) -> None:
     fill(opened(db))
     with db.transaction() as transaction:
         for _ in range(2):

@@ -257,7 +257,8 @@ NINE = datetime.timezone(datetime.timedelta(hours=9))
 # bound as a numeric, though an int
 @example(steps=[("INSERT INTO line VALUES (?, ?, ?)", (1, 1, 1))] + [
     ("UPDATE line SET qty = ? WHERE id = ?", (value, 1)) for value in (2**63, 1)])
-def test_random_statements(both: Both, steps: list[tuple[str, tuple[Any, ...]]]) -> None:
+def test_random_statements_give_the_results_of_the_general_path(both: Both,
+                                                                steps: list[tuple[str, tuple[Any, ...]]]) -> None:
     """Each twice in a row, so that the second time it is a fast one where there is one."""
     outcomes = []
     for sql in both():
@@ -333,7 +334,8 @@ MANY = st.lists(st.tuples(INTS, INTS, NAMES, PRICES), min_size=1, max_size=6)
 @example(batches=[[(-2**63, None, None, None), (2**63, None, None, None)]], is_inside=False)
 @example(batches=[[(None, 1, None, None), (None, 2**63, None, None)]], is_inside=False)
 @example(batches=[[(-2**31, 1, None, None), (2**31, 1, None, None)]], is_inside=False)
-def test_random_batches(both: Both, batches: list[list[Any]], is_inside: bool) -> None:
+def test_random_batches_give_the_results_of_the_general_path(both: Both, batches: list[list[Any]],
+                                                             is_inside: bool) -> None:
     outcomes = []
     for sql in both():
         seen: list[Any] = []
@@ -356,7 +358,7 @@ def test_random_batches(both: Both, batches: list[list[Any]], is_inside: bool) -
     assert outcomes[0] == outcomes[1]
 
 
-def test_batches_are_fast(db: phantomdb.Database, runs: list[bool]) -> None:
+def test_batches_take_the_fast_path(db: phantomdb.Database, runs: list[bool]) -> None:
     sql = opened(db)
     text = "INSERT INTO line VALUES (?, ?, ?)"
     sql.execute_many(text, [(0, 1, None)])

@@ -58,7 +58,7 @@ def read(session: Session, name: str, path: tuple[str, ...], type_: Type, execut
 
 
 @pytest.mark.parametrize("executor", ["row", "vector"])
-def test_comparisons_and_order(session: Session, executor: str) -> None:
+def test_fields_are_compared_and_ordered_by_their_type(session: Session, executor: str) -> None:
     assert read(session, "c", ("age",), BIGINT, executor, "=", 7) == [7] * 10
     assert read(session, "c", ("age",), ANY, executor, "=", 7) == [7] * 10
     assert sorted(read(session, "c", ("age",), BIGINT, executor, ">", 47)) == [48] * 10 + [49] * 10

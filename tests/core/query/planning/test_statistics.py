@@ -30,7 +30,7 @@ def found(database: phantomdb.Database, name: str = "t") -> TableStatistics | No
     return database.queries.tables.catalogs.statistics(table.id)
 
 
-def test_columns(database: phantomdb.Database) -> None:
+def test_analyze_describes_each_column(database: phantomdb.Database) -> None:
     fill(database, 1000)
     assert found(database) is None
     assert database.sql("ANALYZE t").tag == "ANALYZE"
@@ -76,7 +76,7 @@ def test_estimate_of_different_values() -> None:
     assert 4 < figures.distinct_estimate([1, 1, 4, 4], 10, 1000) < 1000
 
 
-def test_empty_and_again(database: phantomdb.Database) -> None:
+def test_analyze_replaces_earlier_statistics(database: phantomdb.Database) -> None:
     database.sql("ANALYZE VERBOSE t")
     assert found(database) == TableStatistics(found_id(database), 0, 0)
     fill(database, 10)
@@ -96,7 +96,7 @@ def found_id(database: phantomdb.Database) -> int:
     return table.id
 
 
-def test_errors(database: phantomdb.Database) -> None:
+def test_wrong_analyze_statements_are_refused(database: phantomdb.Database) -> None:
     with pytest.raises(e.UndefinedTable):
         database.sql("ANALYZE nowhere")
     with pytest.raises(e.UndefinedColumn):

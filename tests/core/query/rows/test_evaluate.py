@@ -70,7 +70,7 @@ def both(a: Any, b: Any) -> Any:
 
 
 @pytest.mark.parametrize("count", [1, 2, 3, 4])
-def test_and_or_not(count: int) -> None:
+def test_and_or_not_follow_three_valued_logic(count: int) -> None:
     for row in itertools.product(TRUTHS, repeat=count):
         columns = [col(number + 1, BOOL) for number in range(count)]
         wanted = True
@@ -99,7 +99,7 @@ def test_only_what_must_be_is_evaluated() -> None:
 @pytest.mark.parametrize(("name", "truths"), [
     ("=", [False, True, False]), ("<>", [True, False, True]), ("<", [True, False, False]), ("<=", [True, True, False]),
     (">", [False, False, True]), (">=", [False, True, True])])
-def test_comparisons(name: str, truths: list[bool]) -> None:
+def test_comparisons_give_truth_or_null(name: str, truths: list[bool]) -> None:
     for type_, items in ((INT, (1, 2, 3)), (TEXT, ("a", "b", "c")),
                          (NUMERIC, (Decimal(1), Decimal("2.0"), Decimal("NaN"))), (DOUBLE, (1.0, 2.0, float("nan")))):
         for item, truth in zip(items, truths, strict=True):
@@ -120,7 +120,7 @@ def test_nan_equals_itself_and_blanks_do_not_count() -> None:
     assert value(call("=", col(1, char(5)), col(2, char(3))), ["a    ", "a  "]) is True
 
 
-def test_tests_for_null() -> None:
+def test_tests_for_null_are_never_null() -> None:
     assert [value(call("is null", col(1)), [item]) for item in (None, 0)] == [True, False]
     assert [value(call("is not null", col(1)), [item]) for item in (None, 0)] == [False, True]
     pairs = [(None, None, False), (None, 1, True), (1, None, True), (1, 1, False), (1, 2, True)]
@@ -137,7 +137,7 @@ def contains(item: Any, items: Sequence[Any]) -> Any:
     return True if item in [i for i in items if i is not None] else None if None in items else False
 
 
-def test_in() -> None:
+def test_in_follows_three_valued_logic() -> None:
     for items in ([1, 2], [1, None], [None]):
         for item in (1, 2, 3, None):
             wanted = contains(item, items)
@@ -148,7 +148,7 @@ def test_in() -> None:
     assert value(call("in", col(1, NUMERIC), of(Decimal("1.0"), NUMERIC)), [Decimal(1)]) is True
 
 
-def test_between() -> None:
+def test_between_follows_three_valued_logic() -> None:
     for item, low, high in itertools.product((None, 1, 2, 3), repeat=3):
         wanted = both(None if item is None or low is None else item >= low,
                       None if item is None or high is None else item <= high)
@@ -201,7 +201,7 @@ def test_parameters_may_be_exchanged(counted: Callable[..., list[Any]]) -> None:
     assert calls == [1, 2]                                   # once for all rows
 
 
-def test_casts() -> None:
+def test_a_cast_converts_passes_null_or_raises() -> None:
     assert value(Cast(INT, col(1, TEXT)), ["12"]) == 12
     assert value(Cast(INT, col(1, TEXT)), [None]) is None
     wrong = compile_expression(Cast(INT, of("x", TEXT)), {}, EvaluationContext())
@@ -223,7 +223,7 @@ def hook(rows: Iterable[Sequence[Any]]) -> Any:
     return subquery
 
 
-def test_scalar_subqueries() -> None:
+def test_scalar_and_exists_subqueries_give_one_value() -> None:
     for rows, wanted in (([], None), ([(3,)], 3), ([(None,)], None)):
         assert value(plan_of(SubqueryKind.SCALAR), [0], subquery=hook(rows)) is wanted
     with pytest.raises(CardinalityViolation, match="more than one row returned by a subquery"):
@@ -236,7 +236,7 @@ def test_scalar_subqueries() -> None:
 
 
 @pytest.mark.parametrize("kind", [SubqueryKind.ANY, SubqueryKind.ALL])
-def test_any_and_all(kind: SubqueryKind) -> None:
+def test_any_and_all_follow_three_valued_logic(kind: SubqueryKind) -> None:
     for name in ("=", "<>", "<", "<=", ">", ">="):
         compare = evaluate._COMPARISONS[name]
         for rows in ([], [1], [None], [1, None], [1, 2], [2, None, 3]):

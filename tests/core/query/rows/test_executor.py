@@ -354,7 +354,7 @@ def test_a_condition_on_the_row_key() -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_far_pages(seed: int) -> None:
+def test_large_offsets_stay_right_after_changes(seed: int) -> None:
     """Rows are left out by places that earlier runs have seen; changes before these are noticed."""
     draw = random.Random(seed)
     with phantomdb.open("/db6", file_system=MemoryFileSystem(), durability="none", retention_s=0.0) as db:

@@ -43,14 +43,14 @@ def both(sql: SqlSession, query: str) -> None:
 
 
 @pytest.mark.parametrize("window", WINDOWS)
-def test_functions(sql: SqlSession, window: str) -> None:
+def test_window_functions_agree_in_both_executors(sql: SqlSession, window: str) -> None:
     # of rows without an order it is open which one is the first
     calls = CALLS if "ORDER" in window else CALLS[:11]
     both(sql, f"SELECT id, {', '.join(f'{call} OVER ({window})' for call in calls)} FROM t ORDER BY id")
 
 
 @pytest.mark.parametrize(("window", "frame"), list(itertools.product(WINDOWS[2:], FRAMES)))
-def test_frames(sql: SqlSession, window: str, frame: str) -> None:
+def test_frames_agree_in_both_executors(sql: SqlSession, window: str, frame: str) -> None:
     calls = CALLS[:14]
     both(sql, f"SELECT id, {', '.join(f'{call} OVER ({window} {frame})' for call in calls)} FROM t ORDER BY id")
 
@@ -62,7 +62,7 @@ def test_several_windows_and_peers(sql: SqlSession) -> None:
               "WHERE n = 1 ORDER BY 1")
 
 
-def test_which_executor(sql: SqlSession) -> None:
+def test_windows_over_few_rows_take_the_row_executor(sql: SqlSession) -> None:
     sql.execute("SET phantomdb.executor = auto")
 
     def executor(window: str) -> str:

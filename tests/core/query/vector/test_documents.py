@@ -45,7 +45,7 @@ def test_bytes_of_fields_are_in_their_order(left: Any, right: Any) -> None:
     assert compared(any_bytes(left), any_bytes(right)) == compared(any_key(left), any_key(right))
 
 
-def test_arrays_of_documents() -> None:
+def test_arrays_of_documents_keep_their_order_as_bytes() -> None:
     place, key = order_bytes(array(JSON)), sort_key(array(JSON))
     assert place is not None and order_bytes(TEXT) is None and order_bytes(array(TEXT)) is None
     assert place([1, None]) == [json_bytes(1), None]

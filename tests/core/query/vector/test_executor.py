@@ -97,7 +97,7 @@ def endless() -> p.Node:
 
 # -------------------------------------------------------------------- results
 
-def test_rows_in_pieces(executor: VectorExecutor) -> None:
+def test_rows_are_fetched_in_pieces(executor: VectorExecutor) -> None:
     result = run(executor, project(series(300_000), value("x")))
     first = result.fetchmany(3)
     assert first == [("x",)] * 3 and len(result.fetchall()) == 299_997
@@ -261,7 +261,7 @@ def test_an_error_frees_its_session(executor: VectorExecutor, source: MemorySour
     assert len(executor._idle) == 1
 
 
-def test_threads(executor: VectorExecutor) -> None:
+def test_threads_run_queries_side_by_side(executor: VectorExecutor) -> None:
     found: list[Any] = []
 
     def work(number: int) -> None:
@@ -278,7 +278,7 @@ def test_threads(executor: VectorExecutor) -> None:
     assert sorted(found) == sorted([(number, 100) for number in range(4)] * 10)
 
 
-def test_closed(executor: VectorExecutor) -> None:
+def test_a_closed_executor_refuses_queries(executor: VectorExecutor) -> None:
     run(executor, project(DUAL, 1))
     executor.close()
     executor.close()
@@ -295,7 +295,7 @@ def test_the_moment_and_user_are_those_of_the_statement(executor: VectorExecutor
 
 # -------------------------------------------------------------------- stopping
 
-def test_timeout(executor: VectorExecutor) -> None:
+def test_a_timeout_stops_the_query_and_not_the_executor(executor: VectorExecutor) -> None:
     with pytest.raises(StatementTimeout) as caught:
         run(executor, endless(), cancel=Cancellation(0.1))
     assert caught.value.code == "statement_timeout"
@@ -351,7 +351,7 @@ def test_memory_is_bounded() -> None:
         executor.close()
 
 
-def test_it_spills(tmp_path: Path) -> None:
+def test_large_work_spills_to_disk_and_cleans_up(tmp_path: Path) -> None:
     executor = plans.executor(memory_limit_bytes=64 << 20, temporary_folder=str(tmp_path / "spill"),
                               temporary_bytes=2 << 30)
     try:

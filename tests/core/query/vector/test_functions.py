@@ -72,7 +72,7 @@ def test_names_say_what_they_are(statement: StatementFunctions) -> None:
     assert statement.cast("c1", TEXT, varchar(3), False) == '"assign text to character varying(3)"(c1)'
 
 
-def test_errors_are_ours(connection: Any, statement: StatementFunctions) -> None:
+def test_duckdb_raises_our_errors(connection: Any, statement: StatementFunctions) -> None:
     with pytest.raises(InvalidTextRepresentation, match='^invalid input syntax for type integer: "1.5"$'):
         run(connection, statement.cast("'1.5'", TEXT, INT, True))
     with pytest.raises(StringTooLong):
@@ -162,7 +162,7 @@ def test_a_user_text_is_no_mark(connection: Any, statement: StatementFunctions) 
     assert run(connection, call(statement, "~", (TEXT, TEXT), [text, "'[{]tail[}]'"])) is True
 
 
-def test_not_for_duckdb(statement: StatementFunctions) -> None:
+def test_a_cast_that_duckdb_lacks_is_refused(statement: StatementFunctions) -> None:
     with pytest.raises(FeatureNotSupported):
         statement.cast("c1", TEXT, decimal(50, 40), True)
 

@@ -135,7 +135,7 @@ def test_null_has_its_type(run: Runner, type_: Type) -> None:
     assert run.one(p.Parameter(type_, 0), parameters=(None,)) is None
 
 
-def test_nan(run: Runner) -> None:
+def test_nan_passes_as_literal_and_parameter(run: Runner) -> None:
     assert math.isnan(run.one(p.Literal(DOUBLE, math.nan)))
     assert math.isnan(run.one(p.Parameter(REAL, 0), parameters=(math.nan,)))
 
@@ -191,7 +191,7 @@ def test_a_long_chain_of_conditions_is_one_level(run: Runner) -> None:
     assert run.sorted(p.Filter(scan, condition)) == [(0,), (2,), (4,), (6,), (8,)]
 
 
-def test_nesting(run: Runner) -> None:
+def test_too_deep_nesting_is_refused(run: Runner) -> None:
     scan, c = numbers(run, 1)
 
     def chain(depth: int, *, is_nested: bool) -> p.Expression:
@@ -230,7 +230,7 @@ def test_a_scan_without_columns_has_its_rows(run: Runner) -> None:
     assert run(project(p.Scan(1, ()), "x")) == [("x",)] * 3
 
 
-def test_sort_and_limit(run: Runner) -> None:
+def test_sort_and_limit_give_the_first_rows(run: Runner) -> None:
     scan = run.source.add(INT, TEXT, rows=[(2, "b"), (N, "n"), (1, "a"), (2, "a")])
     a, b = outputs(scan)
     assert run(p.Sort(scan, (up(a), down(b)))) == [(1, "a"), (2, "b"), (2, "a"), (N, "n")]
@@ -251,7 +251,7 @@ def test_an_order_stays_under_a_projection(run: Runner) -> None:
     assert [row[0] for row in found] == list(range(1, 300_008))
 
 
-def test_limit_with_ties(run: Runner) -> None:
+def test_limit_with_ties_keeps_equal_rows(run: Runner) -> None:
     scan, c = numbers(run, 1, 2, 2, 3, 3, N)
 
     def ties(count: int, offset: int = 0) -> list[Any]:
@@ -263,7 +263,7 @@ def test_limit_with_ties(run: Runner) -> None:
     assert ties(6) == [1, 2, 2, 3, 3, N]
 
 
-def test_distinct(run: Runner) -> None:
+def test_distinct_keeps_one_row_of_each(run: Runner) -> None:
     scan = run.source.add(INT, INT, rows=[(1, 5), (N, 1), (1, 4), (N, N), (1, 5), (N, 1)])
     a, b = outputs(scan)
     assert run.sorted(p.Distinct(scan, (a, b))) == [(1, 4), (1, 5), (N, 1), (N, N)]
@@ -278,7 +278,8 @@ def test_distinct(run: Runner) -> None:
     (p.SetKind.UNION, True, [1, 1, 1, 2, 3, N, N]), (p.SetKind.UNION, False, [1, 2, 3, N]),
     (p.SetKind.INTERSECT, True, [1, N]), (p.SetKind.INTERSECT, False, [1, N]),
     (p.SetKind.EXCEPT, True, [1, 2]), (p.SetKind.EXCEPT, False, [2])])
-def test_set_operations(run: Runner, kind: p.SetKind, is_all: bool, expected: list[Any]) -> None:
+def test_set_operations_count_duplicates_and_nulls(run: Runner, kind: p.SetKind, is_all: bool,
+                                                   expected: list[Any]) -> None:
     left, a = numbers(run, 1, 1, 2, N)
     right = run.source.add(TEXT, INT, rows=[("x", 1), ("y", N), ("z", 3)])
     _, b = outputs(right)
@@ -288,7 +289,7 @@ def test_set_operations(run: Runner, kind: p.SetKind, is_all: bool, expected: li
 
 # -------------------------------------------------------------------- aggregates and windows
 
-def test_aggregates(run: Runner) -> None:
+def test_aggregates_are_computed_by_group(run: Runner) -> None:
     scan = run.source.add(TEXT, INT, rows=[("a", 1), ("a", 2), ("a", 2), ("b", N), (N, 5)])
     k, v = outputs(scan)
     node = p.Aggregate(scan, items(k), items(
@@ -319,7 +320,7 @@ def test_an_aggregate_of_python(run: Runner) -> None:
     assert run.sorted(windowed, windowed.items[0].column) == [(1,), (48,), (48,), (48,), (48,)]
 
 
-def test_grouping_sets(run: Runner) -> None:
+def test_grouping_sets_give_each_set_its_rows(run: Runner) -> None:
     scan = run.source.add(TEXT, INT, INT, rows=[("a", 1, 10), ("a", 2, 20), (N, 1, 40)])
     k, m, v = outputs(scan)
     keys, g = items(k, m), column(INT)
@@ -337,7 +338,7 @@ def test_grouping_sets(run: Runner) -> None:
     assert run(p.Aggregate(empty, (), items(aggregate_call("count")), ((), ()))) == [(0,), (0,)]
 
 
-def test_windows(run: Runner) -> None:
+def test_windows_are_computed_by_partition(run: Runner) -> None:
     scan = run.source.add(TEXT, INT, rows=[("a", 1), ("a", 2), ("a", 2), ("b", 5), ("b", N)])
     k, v = outputs(scan)
     order = (up(v),)
@@ -362,8 +363,8 @@ B = p.BoundKind
     (p.FrameUnit.GROUPS, B.PRECEDING, 1, B.CURRENT_ROW, N, "ties", [1, 3, 3, 9]),
     (p.FrameUnit.GROUPS, B.FOLLOWING, 1, B.UNBOUNDED_FOLLOWING, N, "", [9, 5, 5, N]),
 ])
-def test_frames(run: Runner, unit: p.FrameUnit, start: p.BoundKind, before: int | None, stop: p.BoundKind,
-                after: int | None, exclude: str, expected: list[Any]) -> None:
+def test_each_frame_covers_its_rows(run: Runner, unit: p.FrameUnit, start: p.BoundKind, before: int | None,
+                                    stop: p.BoundKind, after: int | None, exclude: str, expected: list[Any]) -> None:
     scan, c = numbers(run, 1, 2, 2, 5)
     frame = p.Frame(unit, start, None if before is None else value(before), stop,
                     None if after is None else value(after), exclude)
@@ -372,7 +373,7 @@ def test_frames(run: Runner, unit: p.FrameUnit, start: p.BoundKind, before: int 
     assert [row[0] for row in found] == expected
 
 
-def test_ignore_nulls(run: Runner) -> None:
+def test_ignore_nulls_skips_null_values(run: Runner) -> None:
     scan = run.source.add(INT, INT, rows=[(1, 7), (2, N), (3, 8)])
     a, v = outputs(scan)
     node = p.Window(scan, items(window_call(aggregate_call("lag", v), order_by=(up(a),), ignore_nulls=True),
@@ -391,7 +392,7 @@ def test_joins_by_any_condition(run: Runner, kind: p.JoinKind, expected: Rows) -
     assert run.sorted(p.Join(kind, left, right, call(">", a, b))) == expected
 
 
-def test_joins_of_joins(run: Runner) -> None:
+def test_nested_joins_keep_their_kinds(run: Runner) -> None:
     (one, a), (two, b), (three, c) = numbers(run, 1, 2), numbers(run, 2, 3), numbers(run, 2, 4)
     inner = p.Join(p.JoinKind.LEFT, two, three, call("=", b, c))
     assert run.sorted(p.Join(p.JoinKind.LEFT, one, inner, call("=", a, b))) == [(1, N, N), (2, 2, 2)]
@@ -401,7 +402,7 @@ def test_joins_of_joins(run: Runner) -> None:
     assert len(run(full)) == 4
 
 
-def test_lateral(run: Runner) -> None:
+def test_a_lateral_join_sees_the_left_row(run: Runner) -> None:
     (left, a), (right, b) = numbers(run, 1, 2, 3), numbers(run, 1, 2)
     newest = p.Limit(p.Sort(p.Filter(right, call("<", b, a)), (down(b),)), value(1))
     for kind, expected in ((p.JoinKind.INNER, [(2, 1), (3, 2)]), (p.JoinKind.LEFT, [(1, N), (2, 1), (3, 2)])):
@@ -422,7 +423,7 @@ def scalar(node: p.Node, wanted: p.Column | None = None) -> p.Subquery:
     return p.Subquery(found.type, p.SubqueryKind.SCALAR, node, (found,))
 
 
-def test_scalar_subqueries(run: Runner) -> None:
+def test_a_scalar_subquery_gives_one_value_or_null(run: Runner) -> None:
     (left, a), (right, b) = numbers(run, 1, 2, 3), numbers(run, 1, 2)
     assert run.one(scalar(p.Filter(right, value(False)))) is None
     with pytest.raises(CardinalityViolation):
@@ -443,7 +444,7 @@ def test_scalar_subqueries(run: Runner) -> None:
     assert run.sorted(project(left, case)) == [(0,), (0,), (1,)]
 
 
-def test_exists_and_array(run: Runner) -> None:
+def test_exists_and_array_see_the_outer_row(run: Runner) -> None:
     (left, a), (right, b) = numbers(run, 1, 2, 3), numbers(run, 2, 1, N)
     fewer = p.Filter(right, call("<", b, a))
     exists = p.Subquery(BOOL, p.SubqueryKind.EXISTS, fewer, ())
@@ -480,7 +481,7 @@ def compared(operator: str, left: tuple[Any, ...], right: tuple[Any, ...]) -> bo
 
 @pytest.mark.parametrize("operator", OPERATORS)
 @pytest.mark.parametrize("width", [1, 2])
-def test_any_and_all(run: Runner, operator: str, width: int) -> None:
+def test_any_and_all_follow_three_valued_logic(run: Runner, operator: str, width: int) -> None:
     """All combinations of rows with NULLs, empty sets included, against SQL's definition."""
     left_rows = [row[:width] for row in (*ROWS, (2, 2), (N, N))]
     sets = [[], [ROWS[0]], [ROWS[1]], [ROWS[2]], [ROWS[0], ROWS[3]], [ROWS[1], ROWS[3]], ROWS]
@@ -507,7 +508,7 @@ def test_not_in_a_filter(run: Runner) -> None:
 
 # -------------------------------------------------------------------- common tables
 
-def test_with(run: Runner) -> None:
+def test_a_common_table_is_read_twice(run: Runner) -> None:
     scan, c = numbers(run, 1, 2)
     for how in (None, True, False):
         left, right = p.CommonScan(7, columns(INT)), p.CommonScan(7, columns(INT))
@@ -518,7 +519,7 @@ def test_with(run: Runner) -> None:
 
 
 @pytest.mark.parametrize("is_all, expected", [(True, [1, 1, 2, 2, 3, 3]), (False, [1, 2, 3])])
-def test_recursion(run: Runner, is_all: bool, expected: list[int]) -> None:
+def test_recursion_runs_until_no_row_is_new(run: Runner, is_all: bool, expected: list[int]) -> None:
     start = values((1,), (1,))
     step = p.CommonScan(8, columns(INT))
     more = project(p.Filter(step, call("<", step.columns[0], 3)), call("+", step.columns[0], 1))
@@ -550,7 +551,7 @@ def test_a_common_table_over_a_stream(run: Runner) -> None:
 
 # -------------------------------------------------------------------- table functions
 
-def test_table_functions(run: Runner) -> None:
+def test_table_functions_yield_their_rows(run: Runner) -> None:
     plans.register_product()
     series = p.TableFunction("generate_series", (value(2), value(4)), columns(INT), column(BIGINT))
     assert run(series) == [(2, 1), (3, 2), (4, 3)]

@@ -121,7 +121,7 @@ def test_expired_rows_are_in_no_scan(tmp_path: Path) -> None:
             assert database.sql("SELECT count(*) FROM seen WHERE id > 0").fetchone() == (expected,)
 
 
-def test_earlier_moments(database: phantomdb.Database) -> None:
+def test_as_of_reads_an_earlier_moment(database: phantomdb.Database) -> None:
     with database.transaction() as transaction:
         moment = transaction.snapshot_timestamp
     database.sql("UPDATE item SET name = 'other' WHERE id = 5")
@@ -159,7 +159,7 @@ def test_large_tables_are_streamed(narrow: phantomdb.Database, scans: Scans, mon
 
 # -------------------------------------------------------------------- stopping
 
-def test_a_scan_stops(narrow: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_timeout_stops_a_scan(narrow: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     """Both while it is read at once and while it is streamed."""
     narrow.sql("CREATE TABLE t (id int PRIMARY KEY, a int)")
     narrow.sql("INSERT INTO t SELECT i, i FROM generate_series(1, 200000) AS s(i)")

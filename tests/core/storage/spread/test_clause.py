@@ -43,7 +43,7 @@ def test_a_database_without_groups_only_records_the_clause(plain: phantomdb.Data
     ("ALTER TABLE orders PARTITION BY HASH ()", "42601"),
     ("ALTER TABLE orders DROP COLUMN customer", "42P16"),
     ("ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id)", "0A000")])
-def test_what_is_refused(plain: phantomdb.Database, text: str, sqlstate: str) -> None:
+def test_wrong_clauses_have_their_sqlstates(plain: phantomdb.Database, text: str, sqlstate: str) -> None:
     plain.sql(ORDERS)
     with pytest.raises(QueryError) as caught:
         plain.sql(text)
@@ -163,7 +163,7 @@ def test_a_load_goes_to_the_groups(db: phantomdb.Database, groups: LocalGroups) 
     assert is_spread(counts(db, groups, "t"), 25_000)
 
 
-def test_collections(db: phantomdb.Database, groups: LocalGroups) -> None:
+def test_collections_are_placed_as_their_sharding_says(db: phantomdb.Database, groups: LocalGroups) -> None:
     documents = db.frontend("document")
     db.create_collection("a", shard_key={"_id": "hashed"})
     db.sql("CREATE COLLECTION b PARTITION BY HASH (_id)")

@@ -418,7 +418,7 @@ CASES: list[tuple[Any, Any]] = [
 
 
 @pytest.mark.parametrize(("expression", "expected"), CASES, ids=str)
-def test_documented(expression: Any, expected: Any) -> None:
+def test_documented_examples_give_their_results(expression: Any, expected: Any) -> None:
     found = run(expression)
     if isinstance(expected, float) and isinstance(found, float):
         assert found == pytest.approx(expected, rel=1e-15)
@@ -510,7 +510,7 @@ def test_every_operator_has_an_example() -> None:
     ],
     ids=str,
 )
-def test_errors(expression: Any, number: int, text: str) -> None:
+def test_wrong_expressions_have_mongodbs_codes(expression: Any, number: int, text: str) -> None:
     with pytest.raises(DocumentError) as caught:
         run(expression)
     assert caught.value.code == number

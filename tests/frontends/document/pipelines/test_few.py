@@ -59,7 +59,7 @@ def test_groups_that_need_all(visits: Collection, pipeline: list[dict[str, Any]]
     assert sorted(map(repr, visits.aggregate(pipeline))) == sorted(map(repr, visits.aggregate(whole)))
 
 
-def test_documents_by_chance(visits: Collection) -> None:
+def test_sample_reads_few_documents_and_spreads_evenly(visits: Collection) -> None:
     random.seed(5)
     pipeline = [{"$sample": {"size": 20}}]
     stage, count = examined(visits, pipeline)

@@ -137,8 +137,8 @@ def test_ints_and_doubles_in_one_field(db: phantomdb.Database, monkeypatch: pyte
     ([{"$match": {"shop": {}}}], []),
     ([{"$match": {"shop": {"$ne": 0}}}, {"$sort": {"_id": Decimal128("-1")}}, {"$limit": 9}], [3, 2]),
 ])
-def test_edges(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, pipeline: list[dict[str, Any]],
-               expected: list[int]) -> None:
+def test_edge_cases_of_plans_equal_the_stages(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
+                                              pipeline: list[dict[str, Any]], expected: list[int]) -> None:
     with db.transaction() as txn:
         txn.sql("CREATE TABLE shop (nr int PRIMARY KEY)")
         txn.sql("INSERT INTO shop VALUES (0), (5)")

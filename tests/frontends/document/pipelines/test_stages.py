@@ -398,7 +398,7 @@ CASES: list[tuple[list[dict[str, Any]], list[Any]]] = [
 
 
 @pytest.mark.parametrize(("pipeline", "expected"), CASES, ids=str)
-def test_documented(pipeline: list[dict[str, Any]], expected: list[Any]) -> None:
+def test_documented_examples_give_their_results(pipeline: list[dict[str, Any]], expected: list[Any]) -> None:
     source = OTHERS["people"] if "$graphLookup" in str(pipeline) else SALES
     before = [values.encode(document) for document in source]
     found = run(pipeline, source)
@@ -431,7 +431,7 @@ def test_a_graph_with_a_cycle() -> None:
     assert [(row["_id"], row["d"]) for row in found["x"]] == [(1, 0), (3, 1), (2, 2)]
 
 
-def test_what_is_written() -> None:
+def test_out_and_merge_hand_over_their_documents() -> None:
     written.clear()
     run([{"$limit": 1}, ONLY_ID, {"$out": {"db": "d", "coll": "c"}}])
     run([{"$limit": 1}, ONLY_ID, {"$merge": "c"}])
@@ -494,7 +494,7 @@ def test_what_is_written() -> None:
     ],
     ids=str,
 )
-def test_errors(pipeline: list[dict[str, Any]], number: int, text: str) -> None:
+def test_wrong_stages_have_mongodbs_codes(pipeline: list[dict[str, Any]], number: int, text: str) -> None:
     with pytest.raises(DocumentError) as caught:
         run(pipeline)
     assert caught.value.code == number
@@ -507,7 +507,7 @@ def test_a_pipeline_without_other_collections() -> None:
             compile_pipeline([stage], Context())
 
 
-def test_no_pipeline() -> None:
+def test_a_pipeline_must_be_a_list() -> None:
     with pytest.raises(TypeError):
         compile_pipeline({"$match": {}}, Context())  # type: ignore[arg-type]
 
@@ -528,7 +528,7 @@ def test_stages_take_no_more_than_they_need() -> None:
     assert len(list(found)) == 3 and taken == 7
 
 
-def test_leading_filter() -> None:
+def test_leading_matches_become_one_filter() -> None:
     assert leading_filter([{"$match": {"a": 1}}, {"$limit": 1}]) == ({"a": 1}, 1)
     assert leading_filter([{"$match": {"a": 1}}, {"$match": {"b": 1}}, {"$sort": {"a": 1}}, {"$match": {"c": 1}}]) == (
         {"$and": [{"a": 1}, {"b": 1}]},
@@ -607,7 +607,7 @@ def test_pipelines_equal_mongomock(rows: list[dict[str, Any]], stages: list[Any]
     assert run([*stages, *end], source) == theirs
 
 
-def test_sums_of_decimals() -> None:
+def test_decimals_are_summed_exactly() -> None:
     rows = [{"_id": 1, "v": Decimal128("0.1")}, {"_id": 2, "v": Decimal128("0.2")}, {"_id": 3, "v": "x"}]
     assert run([{"$group": {"_id": None, "s": {"$sum": "$v"}, "a": {"$avg": "$v"}}}], rows) == [
         {"_id": None, "s": Decimal128("0.3"), "a": Decimal128("0.15")}

@@ -57,7 +57,7 @@ WINDOWS: list[tuple[dict[str, Any], list[Any]]] = [  # of the field, sorted by x
 
 
 @pytest.mark.parametrize(("output", "expected"), WINDOWS, ids=str)
-def test_windows(output: dict[str, Any], expected: list[Any]) -> None:
+def test_window_functions_give_the_documented_values(output: dict[str, Any], expected: list[Any]) -> None:
     found = run([{"$setWindowFields": {"sortBy": {"x": 1}, "output": {"r.s": output}}}], ROWS)
     results = [document["r"]["s"] for document in found]
     assert [document["_id"] for document in found] == [0, 1, 2, 3, 4, 5]
@@ -98,7 +98,7 @@ def test_every_window_function_has_an_example() -> None:
 
 
 @pytest.mark.parametrize("name", UNSUPPORTED_WINDOW_FUNCTIONS)
-def test_unsupported(name: str) -> None:
+def test_unsupported_functions_are_refused_by_name(name: str) -> None:
     with pytest.raises(DocumentError) as caught:
         run([{"$setWindowFields": {"output": {"a": {name: {}}}}}], ROWS)
     assert caught.value.code == 115

@@ -32,7 +32,7 @@ def shop(both: Both) -> str:
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_psql(both: Both, name: str) -> None:
+def test_psql_prints_what_it_prints_for_postgresql(both: Both, name: str) -> None:
     database = both.database(script(name))
     text = "".join(f"\\echo '{command[1:]}'\n{command.replace('_', ' ')}\n" for command in COMMANDS[name].split())
     assert both.ours.psql(database, text).splitlines() == both.theirs.psql(database, text).splitlines()
@@ -52,7 +52,7 @@ def test_the_example_for_jdbc(both: Both, tmp_path: Path) -> None:
     assert java(tmp_path / "Keys.java") == ["id"]
 
 
-def test_jdbc(both: Both, shop: str) -> None:
+def test_jdbc_reads_the_metadata_of_postgresql(both: Both, shop: str) -> None:
     theirs, ours = (java(SCRIPTS / "Metadata.java", f"jdbc:postgresql://127.0.0.1:{server.port}/{shop}?user=phantomdb")
                     for server in both)
     assert len(theirs) > 100 and not any("FAILS" in line for line in theirs)
@@ -74,7 +74,7 @@ def test_asyncpg_looks_types_up(both: Both, shop: str) -> None:
     assert asyncio.run(read(both.ours)) == asyncio.run(read(both.theirs))
 
 
-def test_types_of_columns(both: Both, shop: str) -> None:
+def test_column_types_equal_postgresqls(both: Both, shop: str) -> None:
     def types(server: Server) -> list[object]:
         with server.connect(shop) as connection:
             columns = connection.execute("""SELECT email, name, raw, extra, felt, email::text, 'a'::varchar, raw -> 'k',
@@ -86,7 +86,7 @@ def test_types_of_columns(both: Both, shop: str) -> None:
     assert types(both.ours) == types(both.theirs)
 
 
-def test_names_of_objects(both: Both, shop: str) -> None:
+def test_object_names_resolve_as_in_postgresql(both: Both, shop: str) -> None:
     both.compare(shop, """
 SELECT 'public.customer'::regclass, 'stock.item'::regclass, to_regclass('item'), 'customer_pkey'::regclass, 0::regclass
 SELECT 'mood[]'::regtype, '_mood'::regtype, 'stock.code'::regtype, 'timestamp(3) with time zone'::regtype, 25::regtype
@@ -141,7 +141,7 @@ SELECT pg_describe_object(classid, objid, objsubid) FROM pg_depend
     "constraint_table_usage": "table_name, constraint_name WHERE table_schema IN ('public', 'stock')",
     "attributes": "udt_name, attribute_name, data_type, character_maximum_length WHERE true",
     "view_column_usage": "table_name, column_name WHERE view_name = 'happy'"}.items())
-def test_information_schema(both: Both, shop: str, view: str, columns: str) -> None:
+def test_information_schema_equals_postgresqls(both: Both, shop: str, view: str, columns: str) -> None:
     both.compare(shop, "SELECT " + " ".join(columns.split()).replace("WHERE", f"FROM information_schema.{view} WHERE"))
 
 
@@ -156,7 +156,7 @@ SELECT count(*) FROM pg_cursors WHERE name = 'c'
 """)
 
 
-def test_records_from_json(both: Both, shop: str) -> None:
+def test_records_are_made_from_json_as_in_postgresql(both: Both, shop: str) -> None:
     both.compare(shop, """
 SELECT jsonb_populate_record(NULL::pair, '{"left_part": 1, "other": 2}')::text, jsonb_populate_record(NULL::pair, NULL)
 SELECT (json_populate_record(ROW(1, 'a')::pair, '{"left_part": null}')).*

@@ -43,7 +43,7 @@ def runner(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return next(folder.glob("*/tests/runtests.py"))
 
 
-def test_a_project(port: int) -> None:
+def test_a_django_project_migrates_and_runs(port: int) -> None:
     done = subprocess.run([sys.executable, HELP / "project.py", str(port)], capture_output=True, text=True, timeout=600,
                           check=False)
     assert done.returncode == 0, done.stderr
@@ -54,7 +54,7 @@ def test_a_project(port: int) -> None:
     pytest.param("introspection indexes update queries.test_explain", 90, marks=pytest.mark.sample, id="sample"),
     pytest.param(QUERIES, 1800, id="queries"),
     pytest.param("schema model_fields constraints indexes inspectdb", 850, id="schema")])
-def test_its_own_tests(runner: Path, port: int, labels: str, least: int) -> None:
+def test_djangos_test_suite_fails_only_where_listed(runner: Path, port: int, labels: str, least: int) -> None:
     done = subprocess.run([sys.executable, runner, "--settings=phantomdb_settings", "--noinput", "--parallel=1",
                            *labels.split()], env=os.environ | {"PYTHONPATH": str(HELP), "PGPORT": str(port)},
                           capture_output=True, text=True, timeout=3600, check=False)

@@ -55,7 +55,7 @@ def test_rows_are_converted(sql: SqlSession) -> None:
         sql.execute("INSERT INTO parent (id, name, price) VALUES (5, 'e', -1)")
 
 
-def test_using(sql: SqlSession) -> None:
+def test_using_computes_the_new_values(sql: SqlSession) -> None:
     sql.execute("ALTER TABLE parent ALTER price TYPE integer USING (price * 100 + id)::integer")
     assert rows(sql, "SELECT price FROM parent ORDER BY id") == [(151,), (227,), (303,)]
 
@@ -91,7 +91,7 @@ def test_children_must_still_have_their_parents(sql: SqlSession) -> None:
     ("ALTER TABLE parent ALTER price TYPE", e.SyntaxFailure),
     ("ALTER TABLE parent ALTER price TYPE integer USING (SELECT 1)", e.FeatureNotSupported),
 ])
-def test_what_is_refused(sql: SqlSession, text: str, error: type[Exception]) -> None:
+def test_a_refused_change_leaves_the_rows(sql: SqlSession, text: str, error: type[Exception]) -> None:
     if "(2,1)" in text:
         sql.execute("INSERT INTO parent (id, price) VALUES (4, 100)")
     before = rows(sql, "SELECT * FROM parent ORDER BY id")

@@ -49,7 +49,7 @@ def test_a_call_means_the_function_that_there_is() -> None:
         plan.Column(INT, 1, "value"), plan.Literal(INT, 1))))),)), "DOMAIN"),
     (Column(1, "a", INT, domain=5), "COLUMN"),
     (Function(6, 2, "next", (FunctionParameter("a", INT),), INT, "SELECT a + 1"), "FUNCTION")])
-def test_stored(item: object, stored: str) -> None:
+def test_the_stored_bytes_stay_the_same(item: object, stored: str) -> None:
     """As docs/formats-catalog.md has it; written by the first version with such objects."""
     assert decode(bytes.fromhex(STORED[stored]), type(item)) == item and encode(item).hex() == STORED[stored]
 

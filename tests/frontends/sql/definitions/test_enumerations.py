@@ -49,12 +49,12 @@ def rows(sql: SqlSession, text: str, parameters: Any = ()) -> list[tuple[Any, ..
      [("happy", "ok"), ("ok", "sad"), ("ok", "ok")]),
     ("SELECT enum_range(NULL::mood), enum_first(NULL::mood), enum_last(now) FROM person WHERE id = 1",
      [(["sad", "ok", "happy"], "sad", "happy")])])
-def test_queries(sql: SqlSession, executor: str, query: str, expected: list[Any]) -> None:
+def test_queries_follow_the_order_of_labels(sql: SqlSession, executor: str, query: str, expected: list[Any]) -> None:
     sql.execute(f"SET phantomdb.executor TO {executor}")
     assert rows(sql, query) == expected
 
 
-def test_aggregates_and_windows(sql: SqlSession) -> None:
+def test_aggregates_and_windows_follow_the_order_of_labels(sql: SqlSession) -> None:
     assert rows(sql, "SELECT array_agg(name ORDER BY now) FROM person") == [(["Larry", "Curly", "Moe"],)]
     assert rows(sql, "SELECT max(now) OVER (ORDER BY id DESC), rank() OVER (ORDER BY now) FROM person ORDER BY id") == [
         ("happy", 3), ("ok", 1), ("ok", 2)]
@@ -134,7 +134,7 @@ def test_a_label_gets_another_text(sql: SqlSession) -> None:
         sql.execute("SELECT 'ok'::mood")
 
 
-def test_names_and_dependents(sql: SqlSession) -> None:
+def test_dropping_a_type_takes_its_dependents_along(sql: SqlSession) -> None:
     sql.execute("CREATE SCHEMA s; CREATE TYPE s.size AS ENUM ('S', 'L'); CREATE TABLE shirt (a s.size, b s.size[]); "
                 "INSERT INTO shirt VALUES ('S', '{L,S}'); ALTER TYPE mood RENAME TO state")
     assert rows(sql, "SELECT a, b FROM shirt WHERE a < 'L'::s.size") == [("S", ["L", "S"])]
@@ -150,7 +150,7 @@ def test_names_and_dependents(sql: SqlSession) -> None:
         ("person",), ("shirt",)]
 
 
-def test_what_catalogs_tell(sql: SqlSession) -> None:
+def test_the_catalogs_describe_an_enumerated_type(sql: SqlSession) -> None:
     assert rows(sql, """SELECT format_type(a.atttypid, a.atttypmod), t.typtype, string_agg(e.enumlabel, ',' ORDER BY
         e.enumsortorder) FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid JOIN pg_enum e ON e.enumtypid = t.oid
         WHERE a.attrelid = 'person'::regclass GROUP BY 1, 2""") == [("mood", "e", "sad,ok,happy")]

@@ -104,7 +104,7 @@ def test_rollbacks_undo_them(db: phantomdb.Database) -> None:
     assert rows(db, "SELECT a FROM t") == [(1,)]
 
 
-def test_on_commit(db: phantomdb.Database) -> None:
+def test_on_commit_keeps_empties_or_drops(db: phantomdb.Database) -> None:
     db.sql("BEGIN; CREATE TEMP TABLE gone ON COMMIT DROP AS SELECT 1 AS a; "
            "CREATE TEMP TABLE emptied (a integer) ON COMMIT DELETE ROWS; INSERT INTO emptied VALUES (1); "
            "CREATE TEMP TABLE kept (a integer) ON COMMIT PRESERVE ROWS; INSERT INTO kept VALUES (1)")
@@ -125,7 +125,7 @@ def test_the_query_has_parameters(db: phantomdb.Database) -> None:
     assert (rows(db, "SELECT * FROM t"), rows(db, "SELECT * FROM u")) == ([(2, "mon")], [(1,)])
 
 
-def test_views_and_sequences(db: phantomdb.Database) -> None:
+def test_views_and_sequences_can_be_temporary(db: phantomdb.Database) -> None:
     db.sql("CREATE TEMP TABLE t AS SELECT 1 AS a; CREATE TEMP SEQUENCE s; CREATE TEMP VIEW named AS SELECT 5 AS five")
     db.sql("CREATE VIEW v AS SELECT a FROM t")
     assert db.frontend("sql").notices == ['view "v" will be a temporary view']
@@ -199,7 +199,7 @@ def test_plain_statements_follow_the_tables(db: phantomdb.Database) -> None:
     assert rows(db, "SELECT * FROM item") == [(1, "a"), (2, "b")]
 
 
-def test_discard(db: phantomdb.Database) -> None:
+def test_discard_drops_temporary_tables(db: phantomdb.Database) -> None:
     for text in ("DISCARD TEMP", "DISCARD ALL", "BEGIN; CREATE TEMP TABLE u (a integer); DISCARD TEMP; COMMIT"):
         db.sql("CREATE TEMP TABLE t AS SELECT 1 AS a")
         db.sql(text)

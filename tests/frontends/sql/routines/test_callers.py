@@ -71,7 +71,7 @@ def test_views_with_calls_and_rows_are_read_in_each_language(db: phantomdb.Datab
     assert db.sql("SELECT p FROM shown WHERE id = 1").arrow().to_pylist() == [{"p": '(1,"a b")'}]
 
 
-def test_through_a_connection(tmp_path: Path) -> None:
+def test_functions_and_triggers_work_through_connect(tmp_path: Path) -> None:
     with phantomdb.connect(tmp_path / "db") as db:
         db.sql(NOTES + """; CREATE TYPE pair AS (n int, s text); CREATE FUNCTION last(VARIADIC ps pair[]) RETURNS pair
             LANGUAGE plpgsql AS $$ BEGIN RETURN ps[cardinality(ps)]; END $$""")

@@ -33,7 +33,8 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
     ("SELECT cancel(2)", [(200,)]),
     ("SELECT cancel(2); SELECT what, (SELECT count(*) FROM sale) FROM log", [("DELETE of 2", 1)]),
     ("DELETE FROM sale; SELECT clear(); TABLE log", [])])
-def test_they_run(db: phantomdb.Database, text: str, rows: list[tuple[object, ...]]) -> None:
+def test_released_functions_give_their_results(db: phantomdb.Database, text: str,
+                                               rows: list[tuple[object, ...]]) -> None:
     assert db.sql(text).fetchall() == rows
 
 

@@ -56,7 +56,7 @@ def cuts(texts: list[str]) -> list[str]:
     return ["".join(tokens[:end]) for text in texts if (tokens := tokens_of(text)) for end in range(len(tokens))]
 
 
-def test_cut_at_tokens(target: Target) -> None:
+def test_a_statement_cut_at_any_token_does_no_harm(target: Target) -> None:
     for text in cuts(STATEMENTS)[::CUTS_SKIPPED]:
         target.try_out(text)
     assert target.outcomes["refused"] > target.outcomes["done"] > 0
@@ -70,7 +70,7 @@ def test_long_cut_at_every_token(target: Target) -> None:
             target.reset()
 
 
-def test_damaged_statements(target: Target) -> None:
+def test_damaged_statements_do_no_harm(target: Target) -> None:
     fuzz(target, 1, FUZZED)
     assert target.outcomes["refused"] > FUZZED / 3
     assert target.outcomes["done"] > FUZZED / 30

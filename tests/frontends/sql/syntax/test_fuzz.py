@@ -14,7 +14,7 @@ RUNS, STATEMENTS_PER_RUN = 20, 5000
 
 @pytest.mark.parametrize("seed", [pytest.param(seed, marks=[pytest.mark.sample] if seed == 2 else [])
                                   for seed in range(2, RUNS + 2)])
-def test_fuzz(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_many_damaged_statements_do_no_harm(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     target = Target()
     try:

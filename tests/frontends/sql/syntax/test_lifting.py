@@ -75,7 +75,7 @@ def test_requests_share_plans(sql: SqlSession) -> None:
     assert caught.value.position is not None
 
 
-def test_changes(sql: SqlSession) -> None:
+def test_changes_with_literals_write_their_own_values(sql: SqlSession) -> None:
     for value in (3, 4, 5, 6):
         assert sql.execute(f"UPDATE item SET name = 'new {value}', n = n + {value} WHERE id = {value}").row_count == 1
         assert sql.execute(f"DELETE FROM item WHERE id = {value + 100}").row_count == 1

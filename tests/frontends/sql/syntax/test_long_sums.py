@@ -26,14 +26,14 @@ def sql() -> Iterator[SqlSession]:
     ("CASE WHEN c{0} > 5 AND c0 + 1 = 1 THEN 1 ELSE 2 END", lambda n: 1 if n > 5 else 2),
     ("c{0}::text::integer", lambda n: n), ("length('a, + (' || c{0})", lambda n: 6 + len(str(n))),
 ])
-def test_sums(sql: SqlSession, term: str, value: object) -> None:
+def test_long_sums_give_the_right_total(sql: SqlSession, term: str, value: object) -> None:
     assert callable(value)
     text = " + ".join(term.format(n) for n in range(WIDTH))
     total = sum(value(n) for n in range(WIDTH))
     assert sql.execute(f"SELECT {text} AS total, 1 + 1 FROM t WHERE c0 + {text} = {total}").fetchall() == [(total, 2)]
 
 
-def test_thousands(sql: SqlSession) -> None:
+def test_a_sum_of_thousands_of_terms_is_computed(sql: SqlSession) -> None:
     assert sql.execute(f"SELECT {' + '.join(['c2'] * 5000)} FROM t").scalar() == 10_000
 
 

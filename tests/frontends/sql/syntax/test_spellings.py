@@ -33,7 +33,8 @@ def db() -> Iterator[phantomdb.Database]:
     ("ARRAY[:1, :2]", [1, 2], ([1, 2],)),
     ("'a' -- why\n 'b'\n-- and\n  -- more\n'c', e'\\t' -- tab\n'\\t'", (), ("abc", "\t\t")),
 ])
-def test_values(db: phantomdb.Database, text: str, parameters: Any, row: tuple[Any, ...]) -> None:
+def test_each_spelling_gives_its_value(db: phantomdb.Database, text: str, parameters: Any,
+                                       row: tuple[Any, ...]) -> None:
     assert db.sql(f"SELECT {text} FROM t WHERE id = 1", parameters).fetchall() == [row]
 
 
