@@ -4,6 +4,7 @@ from __future__ import annotations
 import ast
 import re
 import subprocess
+from collections import Counter
 from collections.abc import Callable, Iterator
 from graphlib import TopologicalSorter
 from pathlib import Path
@@ -15,6 +16,7 @@ ROOT = Path(__file__).resolve().parent.parent
 SUFFIXES = {".py", ".pyx", ".pxd", ".pyi", ".md"}
 LINE_COLUMNS_MAX = 120
 FILE_LINES_MAX = 700
+FOLDER_MODULES_MAX = 30
 SKIPPED_FOLDERS = {"build", "dist", "__pycache__", "node_modules"}
 
 Problem = tuple[int, str]            # line, what is wrong
@@ -259,3 +261,12 @@ def test_the_product_imports_no_module_by_an_earlier_name() -> None:
                for path in (ROOT / "core").rglob("*.py") if path.read_text("utf-8").startswith('"""An earlier name')]
     assert earlier
     assert not {name: users for name in earlier if (users := graph.find_modules_that_directly_import(name))}
+
+
+def test_the_modules_of_a_folder_fit_on_a_screen() -> None:
+    counts = Counter(path.parent.relative_to(ROOT) for path in project_files()
+                     if path.suffix in {".py", ".pyx"} and path.stem != "__init__")
+    product = {folder: count for folder, count in counts.items()
+               if folder.parts[:1] in {("core",), ("frontends",), ("cluster",), ("phantomdb",)}}
+    assert product
+    assert not {str(folder): count for folder, count in product.items() if count > FOLDER_MODULES_MAX}

@@ -16,16 +16,16 @@ __all__ = ["VirtualContext", "VirtualTable", "all_tables", "find"]
 
 SCHEMAS = ("pg_catalog", "information_schema")
 _MODULES = (
-    "pg_database",
-    "pg_relations",
-    "pg_types",
-    "pg_routines",
-    "pg_dependencies",
-    "pg_empty",
-    "pg_views",
-    "information_schema",
-    "information_constraints",
-    "information_routines",
+    "pg.database",
+    "pg.relations",
+    "pg.types",
+    "pg.routines",
+    "pg.dependencies",
+    "pg.empty",
+    "pg.views",
+    "information.tables",
+    "information.constraints",
+    "information.routines",
     "access",
 )
 

@@ -19,7 +19,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.system.expressions import expression_text
-from phantomdb.core.catalog.system.information_schema import named, yes
+from phantomdb.core.catalog.system.information.tables import named, yes
 from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, HashedOids, hashed_oid, oid
 from phantomdb.core.catalog.system.ownership import acl_items, current_rights, role_oids
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table

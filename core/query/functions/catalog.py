@@ -139,7 +139,7 @@ _define("pg_tablespace_location", (_OID,), TEXT, lambda _number: "", "empty, as 
 # -------------------------------------------------------------------- comments
 
 def _comment(number: int, system_table: str = "", column: int = 0) -> str | None:
-    from phantomdb.core.catalog.system.pg_dependencies import comments
+    from phantomdb.core.catalog.system.pg.dependencies import comments
     known = comments(lookup.directory())
     tables = [oids.SYSTEM_TABLES.get(system_table, 0)] if system_table else oids.SYSTEM_TABLES.values()
     return next(filter(None, (known.get((table, number, column)) for table in tables)), None)

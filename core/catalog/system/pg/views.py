@@ -10,7 +10,7 @@ from phantomdb.core.catalog.objects import Sequence, Table, View
 from phantomdb.core.catalog.system import definitions
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import current_rights, owner_name
-from phantomdb.core.catalog.system.pg_relations import has_triggers
+from phantomdb.core.catalog.system.pg.relations import has_triggers
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.context import current
 from phantomdb.core.values import Interval, Kind, Type, time_zones

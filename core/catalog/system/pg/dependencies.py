@@ -12,7 +12,7 @@ from phantomdb.core.catalog.system.extensions import EXTENSIONS
 from phantomdb.core.catalog.system.lookup import declared_oid
 from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
-from phantomdb.core.catalog.system.pg_database import installed
+from phantomdb.core.catalog.system.pg.database import installed
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import UserType
 from phantomdb.core.plans import plan

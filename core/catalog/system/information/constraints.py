@@ -8,7 +8,7 @@ from functools import partial
 from phantomdb.core.catalog.objects import Check, Column, Domain, ForeignKey, Index, Table
 from phantomdb.core.catalog.system import definitions
 from phantomdb.core.catalog.system.expressions import expression_text
-from phantomdb.core.catalog.system.information_schema import named, yes
+from phantomdb.core.catalog.system.information.tables import named, yes
 from phantomdb.core.catalog.system.objects import Constraint
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table

@@ -27,7 +27,7 @@ from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.objects import IndexEntry, has_default
 from phantomdb.core.catalog.system.oids import TYPE, oid
 from phantomdb.core.catalog.system.ownership import acl_of, owned
-from phantomdb.core.catalog.system.pg_types import alignment_of, collation_of, storage_of
+from phantomdb.core.catalog.system.pg.types import alignment_of, collation_of, storage_of
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import ANY_OID, TYPES, TypeRow, type_modifier, type_row
 from phantomdb.core.plans import plan

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from phantomdb.core.catalog.objects import Function
 from phantomdb.core.catalog.system import routines
-from phantomdb.core.catalog.system.information_schema import named, type_names, yes
+from phantomdb.core.catalog.system.information.tables import named, type_names, yes
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 
