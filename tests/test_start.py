@@ -108,7 +108,7 @@ def test_a_first_statement_loads_only_the_listed_modules(folder: Path, tmp_path:
     "SELECT name FROM item WHERE id = 1", "SELECT name, price * 2 FROM item WHERE price > 1 ORDER BY name LIMIT 3",
     "SELECT count(*), max(price) FROM item", "INSERT INTO item VALUES (3, 'cap', 7)",
     "UPDATE item SET price = price + 1 WHERE id = 2", "DELETE FROM item WHERE name = 'nothing'"])
-def test_statements_on_few_rows(folder: Path, text: str) -> None:
+def test_statements_on_few_rows_load_no_vector_executor(folder: Path, text: str) -> None:
     loaded = run(folder, f"db.sql({text!r})")
     assert not loaded & HEAVY
     assert "phantomdb.core.query.vector.lowering.plans" not in loaded                # texts for DuckDB

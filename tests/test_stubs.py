@@ -185,7 +185,7 @@ def test_the_comparison_finds_a_wrong_stub(stub: str, complaint: str | None) -> 
     assert (problems == []) if complaint is None else any(complaint in problem for problem in problems)
 
 
-def test_parameters_from_an_embedded_signature() -> None:
+def test_parameters_are_read_from_an_embedded_signature() -> None:
     class Builtin:
         """f(self, const uint8_t[::1] data not None, uint32_t crc=0, *, char *path=None, **more)"""
 

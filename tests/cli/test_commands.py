@@ -171,7 +171,7 @@ def test_compact_keeps_the_data(command: Command, folder: Path) -> None:
 
 
 @pytest.mark.parametrize("verb", ["inspect", "stats", "compact", "verify"])
-def test_a_folder_without_database(command: Command, tmp_path: Path, verb: str) -> None:
+def test_a_folder_without_a_database_is_an_error_and_stays_empty(command: Command, tmp_path: Path, verb: str) -> None:
     result = command(verb, tmp_path)
     assert (result.status, result.output) == (1, "")
     assert result.errors.count("\n") == 1
@@ -280,7 +280,7 @@ def test_wrong_usage_exits_with_status_2(command: Command, tmp_path: Path) -> No
     assert command("inspect").status == 2
 
 
-def test_how_things_are_written() -> None:
+def test_sizes_and_times_are_printed_for_people() -> None:
     assert [size(0), size(1023), size(1536), size(5 << 30), size(3 << 40)] \
         == ["0 B", "1023 B", "1.5 KiB", "5.0 GiB", "3.0 TiB"]
     assert text_of(b"a\x00'\xff") == r"a\x00'\xff"

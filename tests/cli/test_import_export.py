@@ -102,7 +102,7 @@ def same(one: Any, other: Any) -> bool:
 
 
 @pytest.mark.parametrize("kind", ["csv", "tsv", "text", "jsonl", "parquet", "arrow"])
-def test_every_type_there_and_back(command: Command, tmp_path: Path, kind: str) -> None:
+def test_every_type_survives_export_and_import(command: Command, tmp_path: Path, kind: str) -> None:
     # Parquet has no intervals
     kept = [place for place, name in enumerate(COLUMNS) if not (kind == "parquet" and name == "iv")]
     definition = ", ".join(f"{name} {COLUMNS[name]}" for name in [list(COLUMNS)[place] for place in kept])
@@ -123,7 +123,7 @@ def test_every_type_there_and_back(command: Command, tmp_path: Path, kind: str) 
 
 
 @pytest.mark.parametrize("kind", ["csv", "jsonl", "parquet", "arrow"])
-def test_an_empty_table_there_and_back(command: Command, tmp_path: Path, kind: str) -> None:
+def test_an_empty_table_survives_export_and_import(command: Command, tmp_path: Path, kind: str) -> None:
     command.sql("CREATE TABLE t (a int, b text); CREATE TABLE t2 (a int, b text)")
     assert command("export", "t", tmp_path / f"x.{kind}") == 0
     assert command("import", tmp_path / f"x.{kind}", "--table", "t2", "--append") == 0, command.errors
@@ -140,7 +140,7 @@ def test_generated_columns_are_made_again(command: Command, tmp_path: Path) -> N
     assert command.sql("SELECT * FROM t2 ORDER BY a") == [(1, 2), (2, 4)]
 
 
-def test_a_database_of_sqlite(command: Command, tmp_path: Path) -> None:
+def test_a_database_of_sqlite_is_imported(command: Command, tmp_path: Path) -> None:
     with closing(sqlite3.connect(tmp_path / "old.db")) as old:
         old.executescript("""
             CREATE TABLE "Item" (id integer PRIMARY KEY, "Name" text, price real, zip text, made datetime, raw blob);
@@ -160,19 +160,19 @@ def test_a_database_of_sqlite(command: Command, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["x.csv.gz", "x.jsonl.xz", "x.tsv.bz2"])
-def test_compressed_files_there_and_back(command: Command, tmp_path: Path, name: str) -> None:
+def test_compressed_files_survive_export_and_import(command: Command, tmp_path: Path, name: str) -> None:
     command.sql("CREATE TABLE t (a int, b text); INSERT INTO t VALUES (1, 'x')")
     assert command("export", "t", tmp_path / name) == 0, command.errors
     assert (tmp_path / name).read_bytes()[:2] in (b"\x1f\x8b", b"\xfd7", b"BZ")
     assert command("import", tmp_path / name, "--table", "t2") == 0 and command.sql("TABLE t2") == [(1, "x")]
 
 
-def test_the_database_comes_first(command: Command, tmp_path: Path) -> None:
+def test_a_file_in_place_of_the_database_gets_a_hint(command: Command, tmp_path: Path) -> None:
     command.target, target = str(write(tmp_path / "a.csv", "a\n1\n")), command.target
     assert command("import", target) == 1 and "the database comes first" in command.errors
 
 
-def test_queries_and_views_to_standard_output(command: Command) -> None:
+def test_queries_and_views_are_exported_to_standard_output(command: Command) -> None:
     command.sql("CREATE TABLE t (a int, b text); INSERT INTO t VALUES (1, 'x'), (2, NULL); CREATE VIEW w AS TABLE t")
     assert command("export", "SELECT a, b FROM t ORDER BY a", "-") == 0
     assert command.output == "a,b\n1,x\n2,\n"
@@ -194,7 +194,7 @@ def test_import_discovers_the_types_of_columns(command: Command, tmp_path: Path)
     assert command.sql("SELECT zip, note FROM my_file_1 WHERE id = 1") == [("00501", None)]
 
 
-def test_types_may_be_said(command: Command, tmp_path: Path) -> None:
+def test_import_takes_types_from_the_command_line(command: Command, tmp_path: Path) -> None:
     file = write(tmp_path / "x.csv", "a;b\n1;2\n")
     assert command("import", file, "--type", "a=numeric(8,2)", "--delimiter", ";", "--columns", "a,c") == 0
     assert "(a numeric(8,2), c integer)" in command.output
@@ -214,7 +214,7 @@ def test_types_may_be_said(command: Command, tmp_path: Path) -> None:
     (["24:30"], "text"), (["12345678-1234-1234-1234-123456789abc"], "uuid"), ([None], "text"), ([], "text"),
     ([""], "text"), (["."], "text"), (["-"], "text"), (["0001-01-01"], "date"), (["0000-01-01"], "text"),
 ])
-def test_the_narrowest_type_of_texts(values: list[str | None], expected: str) -> None:
+def test_texts_get_the_narrowest_type(values: list[str | None], expected: str) -> None:
     batches = [Batch(["a"], [pa.array([value], pa.string())], 1, str) for value in values]
     assert str(discover(["a"], batches)[0]) == expected
     assert str(discover(["a"], [Batch(["a"], [pa.array(values, pa.string())], len(values), str)])[0]) == expected
@@ -226,7 +226,7 @@ def test_the_narrowest_type_of_texts(values: list[str | None], expected: str) ->
     (["1"], "text"), (["2024-01-01"], "date"), ([1, "a"], "jsonb"), ([{"a": 1}], "jsonb"), ([[1], "x"], "jsonb"),
     ([True], "boolean"), ([True, 1], "jsonb"), ([None], "text"),
 ])
-def test_the_narrowest_type_of_json(values: list[Any], expected: str) -> None:
+def test_json_values_get_the_narrowest_type(values: list[Any], expected: str) -> None:
     assert str(discover(["a"], [Batch(["a"], [values], len(values), str)])[0]) == expected
 
 
@@ -277,7 +277,7 @@ GRANT SELECT ON TABLE stock.city TO PUBLIC;
 """
 
 
-def test_a_script_of_pg_dump(command: Command, tmp_path: Path) -> None:
+def test_a_script_of_pg_dump_is_imported(command: Command, tmp_path: Path) -> None:
     (tmp_path / "dump.sql.gz").write_bytes(gzip.compress(DUMP.encode()))
     assert command("import", tmp_path / "dump.sql.gz") == 0, command.errors
     assert command.sql("SELECT has_table_privilege('public', 'stock.city', 'SELECT')") == [(True,)]
@@ -288,7 +288,7 @@ def test_a_script_of_pg_dump(command: Command, tmp_path: Path) -> None:
     assert "bad.sql stopped there" in command.errors
 
 
-def test_documents_go_into_collections(command: Command, tmp_path: Path) -> None:
+def test_documents_are_imported_into_collections(command: Command, tmp_path: Path) -> None:
     file = write(tmp_path / "city.json", '{"_id": {"$oid": "5f1d7f3e2b9c4a0012345678"}, "at": {"$date": '
                                          '"2024-01-01T00:00:00Z"}}\n{"_id": 7, "tags": ["port"]}\n')
     assert command("import", file) == 0 and "2 rows imported" in command.output, command.errors
@@ -298,14 +298,14 @@ def test_documents_go_into_collections(command: Command, tmp_path: Path) -> None
     assert command.sql("SELECT count(*) FROM city") == [(2,)]
 
 
-def test_extended_json_that_was_edited(command: Command, tmp_path: Path) -> None:
+def test_edited_extended_json_is_imported(command: Command, tmp_path: Path) -> None:
     file = write(tmp_path / "city.json", '{"_id": 1, "at": {"$date": "2024-01-31 10:00:00Z"},}\n{"_id": 2}\n')
     assert command("import", file) == 0, command.errors
     with command.opened() as db:
         assert db.collection("city").find_one(1) == {"_id": 1, "at": datetime.datetime(2024, 1, 31, 10)}
 
 
-def test_a_pipe_is_a_file(command: Command, tmp_path: Path) -> None:
+def test_a_named_pipe_is_imported_like_a_file(command: Command, tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "item.csv")
     writer = threading.Thread(target=(tmp_path / "item.csv").write_text, args=["id\n1\n"])
     writer.start()
@@ -323,7 +323,7 @@ def test_a_trial_changes_nothing(command: Command, tmp_path: Path) -> None:
     assert command.sql("SELECT count(*) FROM t") == [(2,)]
 
 
-def test_columns_that_are_named(command: Command, tmp_path: Path) -> None:
+def test_a_wrong_number_of_named_columns_is_refused(command: Command, tmp_path: Path) -> None:
     file = write(tmp_path / "t.csv", "id,name,price\n1,pear,2.5\n")
     for names in ("id,name", "a,b,c,d"):
         assert command("import", file, "--columns", names) == 1
@@ -331,7 +331,7 @@ def test_columns_that_are_named(command: Command, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["values", "show", "table"])
-def test_tables_named_like_words_of_sql(command: Command, tmp_path: Path, name: str) -> None:
+def test_tables_named_like_keywords_are_imported_and_exported(command: Command, tmp_path: Path, name: str) -> None:
     assert command("import", write(tmp_path / f"{name}.csv", "a\n1\n")) == 0, command.errors
     assert command("export", name, "-") == 0 and command.output == "a\n1\n"
 
@@ -385,7 +385,7 @@ def test_a_bad_line_leaves_the_table_unchanged(command: Command, tmp_path: Path)
     assert command.sql("TABLE t") == [(100, 1)]
 
 
-def test_a_new_table_goes_again(command: Command, tmp_path: Path) -> None:
+def test_a_failed_import_drops_its_new_table(command: Command, tmp_path: Path) -> None:
     file = write(tmp_path / "t.csv", "a,b\n1,2\n1,3\n")
     assert command("import", file, "--primary-key", "a") == 1
     assert command.sql("SELECT * FROM pg_catalog.pg_tables WHERE schemaname = 'public'") == []
@@ -395,7 +395,7 @@ def test_a_new_table_goes_again(command: Command, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("rows", [1, 2, 100])
-def test_batches_pass_over_what_is_refused(command: Command, tmp_path: Path, rows: int) -> None:
+def test_batches_skip_and_report_refused_rows(command: Command, tmp_path: Path, rows: int) -> None:
     command.sql("CREATE TABLE t (a int PRIMARY KEY, b int CHECK (b < 9))")
     assert command("import", write(tmp_path / "t.csv", BAD), "--append", "--batch", str(rows)) == 1
     assert command.sql("SELECT * FROM t ORDER BY a") == [(1, 2), (4, 5), (8, None)]
@@ -429,8 +429,8 @@ def test_lines_are_named_in_a_large_load_too(command: Command, tmp_path: Path) -
 
 
 @pytest.mark.parametrize("command", ["folder"], indirect=True)
-def test_more_than_a_transaction_has_memory_for(command: Command, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-                                                ) -> None:
+def test_an_import_may_exceed_the_memory_of_a_transaction(command: Command, tmp_path: Path,
+                                                          monkeypatch: pytest.MonkeyPatch) -> None:
     real = phantomdb.open
     monkeypatch.setattr(phantomdb, "open", lambda path, **given: real(path, memtable_bytes=1 << 20, **given))
     command.sql("CREATE TABLE t (a int, b text); INSERT INTO t VALUES (0, '')")
@@ -469,7 +469,7 @@ def peak_mib(*arguments: str | Path) -> int:
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_two_hundred_thousand_rows_in_bounded_memory(tmp_path: Path) -> None:
+def test_import_and_export_of_many_rows_take_bounded_memory(tmp_path: Path) -> None:
     """And more rows take hardly more, with budgets of 48 MiB: neither way holds the rows."""
     peaks, sizes = [], []
     for name, count in (("small", 200_000), ("large", 450_000)):

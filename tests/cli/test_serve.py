@@ -232,8 +232,8 @@ def test_everything_is_spoken_over_tls(tmp_path: Path, monkeypatch: pytest.Monke
                         pass
 
 
-def test_certificates_that_are_none(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-                                    ) -> None:
+def test_bad_certificates_are_refused_before_opening(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
+                                                     capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "other").mkdir()
     certificate, key = certificate_in(tmp_path)
     _, other = certificate_in(tmp_path / "other", "-passout", "pass:secret")
@@ -254,7 +254,7 @@ def test_certificates_that_are_none(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert not (tmp_path / "db").exists()
 
 
-def test_another_address_with_keys(tmp_path: Path) -> None:
+def test_another_address_is_served_with_keys_from_any_file(tmp_path: Path) -> None:
     """Keys may lie elsewhere than the database."""
     made = keys.add(tmp_path, "a", Role.READER)
     with serving(tmp_path / "db", "--host", "0.0.0.0", "--keys-folder", tmp_path) as (_, url):
@@ -290,7 +290,7 @@ def test_help_fits_on_a_screen(monkeypatch: pytest.MonkeyPatch, capsys: pytest.C
 
 
 @pytest.mark.parametrize("held", ["stream", "statement"])
-def test_the_end_comes_in_its_time(tmp_path: Path, held: str) -> None:
+def test_shutdown_ends_in_time_despite_stuck_clients(tmp_path: Path, held: str) -> None:
     """A client does not read on, or its statement has no end."""
     body = b'{"sql": "SELECT repeat(\'x\', 1000) FROM generate_series(1, 100000000000)"}' if held == "stream" else (
         b'{"sql": "SELECT count(*) FROM generate_series(1, 100000000000)"}')
@@ -309,7 +309,7 @@ def test_the_end_comes_in_its_time(tmp_path: Path, held: str) -> None:
     "import threading, time; threading.Thread(target=time.sleep, args=(600,)).start()",
     "import time; from phantomdb.core.database import Database; Database.close = lambda _: time.sleep(600)"],
     ids=["a thread", "the database"])
-def test_nothing_holds_up_the_end(tmp_path: Path, before: str) -> None:
+def test_stray_threads_do_not_hold_up_shutdown(tmp_path: Path, before: str) -> None:
     with serving(tmp_path, "--shutdown-timeout-s", "0", before=before) as (process, _):
         process.send_signal(signal.SIGTERM)
         assert process.wait(120) == 0

@@ -128,7 +128,7 @@ def test_results_are_printed_as_tables_or_expanded(talk: Talk) -> None:
         "Expanded display is on.\n-[ row 1 ]----------\nid   | 1\nname | apple\n(1 row)\nExpanded display is off.\n")
 
 
-def test_wide_and_hostile_text() -> None:
+def test_wide_characters_align_and_control_characters_are_escaped() -> None:
     result = Rows(("n", "täxt"), (INT, TEXT), [(1, "日本\n\x1b[31mred\t|"), (None, "")])
     assert table(result) == (
         " n    | täxt\n------+------------------\n"
@@ -179,7 +179,7 @@ def test_errors_are_printed_with_hint_and_detail(looking: Talk) -> None:
     assert "DETAIL:  Failing row contains (9, x, -1.00, 18)." in talk.errors
 
 
-def test_a_position_in_a_long_line() -> None:
+def test_the_caret_points_into_a_shortened_long_line() -> None:
     text = f"select {'a, ' * 100}wrong{', b' * 100}"
     line, caret = placed(text, text.index("wrong") + 1)
     assert len(line) < 120 and line[caret.index("^"):].startswith("wrong")
@@ -239,7 +239,7 @@ def test_listings_show_the_objects_of_their_kind(looking: Talk, command: str, th
     ("\\explain", "there was no statement yet"), ("\\h nope", "no help on NOPE"),
     ("\\timing perhaps", "give on or off"),
 ])
-def test_commands_that_cannot_be_done(looking: Talk, command: str, message: str) -> None:
+def test_wrong_commands_are_answered_with_a_reason(looking: Talk, command: str, message: str) -> None:
     looking(command, 1)
     assert message in looking.errors
 
@@ -271,7 +271,7 @@ def test_scripts_are_included_and_results_written_to_files(talk: Talk, tmp_path:
     assert "more than 50 nested files" in talk.errors and talk.shell.include_depth == 0
 
 
-def test_copy_from_the_lines_that_follow(talk: Talk, tmp_path: Path) -> None:
+def test_copy_reads_the_lines_that_follow(talk: Talk, tmp_path: Path) -> None:
     table = "create table t (a int, b text); "
     assert talk(table + "copy t from stdin;\n1\ta;\n2\t\\N\n\\.\nselect count(*), min(b) from t;\n").endswith(
         "COPY 2\n count | min\n-------+-----\n     2 | a;\n(1 row)\n")
@@ -313,8 +313,8 @@ def main(monkeypatch: pytest.MonkeyPatch, *arguments: str | Path) -> int:
     return int(stop.value.code or 0)
 
 
-def test_commands_of_the_command_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
-                                      capsys: pytest.CaptureFixture[str]) -> None:
+def test_commands_given_by_option_run_in_order(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
+                                               capsys: pytest.CaptureFixture[str]) -> None:
     folder = tmp_path / "db"
     assert main(monkeypatch, "shell", folder, "-c", "create table t (a int)", "-c", "\\dt", "-c", "\\q", "-c", "x") == 0
     assert "public | t" in capsys.readouterr().out
@@ -416,7 +416,7 @@ def test_typed_statements_run_and_enter_the_history(keyboard: Keyboard, tmp_path
     assert "+select id\n+from item\n+  order by id;" in history and "\\dt" in history
 
 
-def test_words_of_other_shells(keyboard: Keyboard) -> None:
+def test_help_and_exit_of_other_shells_are_understood(keyboard: Keyboard) -> None:
     assert "SQL ends with a semicolon" in keyboard("help\rexit\r")
     assert keyboard.errors == ""
 
@@ -426,7 +426,7 @@ def test_the_keyboard_ends_and_interrupts(keyboard: Keyboard) -> None:
     assert "two" in out and keyboard.errors == ""
 
 
-def test_completion_by_the_keyboard(keyboard: Keyboard) -> None:
+def test_the_tab_key_completes_a_name(keyboard: Keyboard) -> None:
     """The tab key, with one way to go on."""
     out = keyboard(("select nam\t", "select name"), (" from ite\t", "select name from item"), " where id = 1;\r\x04")
     assert "apple" in out and keyboard.errors == ""

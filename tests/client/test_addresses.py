@@ -39,7 +39,7 @@ def test_a_url_gives_servers_key_database_and_options() -> None:
     "phantomdb://host:port", "phantomdb://host:99999", "phantomdb://one,,two", "phantomdb://user:password@host",
     "phantomdb://host?read=far", "phantomdb://host?max_staleness_s=-1", "phantomdb://host?max_staleness_s=nan",
     "phantomdb://host?nothing=1", "phantomdb://host?server=short", f"phantomdb://one,two,three?server={KEY},{OTHER}"])
-def test_what_is_no_address(text: str) -> None:
+def test_a_wrong_address_is_refused_without_its_password(text: str) -> None:
     with pytest.raises(InvalidArgument) as error:
         target_of(text)
     assert "password" not in str(error.value)

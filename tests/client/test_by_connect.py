@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.long, pytest.mark.sample]
 
 
 @pytest.mark.parametrize("name", FILES)
-def test_the_same_holds_for_clients(name: str) -> None:
+def test_tests_written_for_open_pass_with_connect(name: str) -> None:
     command = [sys.executable, "-P", "-m", "pytest", "-q", "-n", "0", "-p", "tests.support.by_connect",
                "-p", "no:cacheprovider", str(TESTS / name)]
     if FILES[name]:

@@ -244,7 +244,7 @@ def test_each_thread_has_a_session(db: Any) -> None:
     assert seen == [0] and db.sql("SELECT count(*) FROM item").scalar() == 0
 
 
-def test_what_changes_is_told(db: Any) -> None:
+def test_live_queries_and_feeds_deliver_changes(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY, name text)")
     db.sql("INSERT INTO item VALUES (1, 'cup')")
     with db.live("SELECT name FROM item ORDER BY name") as live, db.changes(["item"]) as changes:
@@ -282,14 +282,14 @@ def test_collections_are_watched(db: Any) -> None:
         people.watch([{"$group": {"_id": 1}}])
 
 
-def test_each_of_a_subscription(db: Any) -> None:
+def test_aio_each_iterates_over_a_subscription(db: Any) -> None:
     async def first() -> Any:
         return (await anext(phantomdb.aio.each(db.live("SELECT 1")))).rows
 
     assert asyncio.run(first()) == [(1,)]
 
 
-def test_what_no_language_has(db: Any) -> None:
+def test_values_that_no_language_has_are_refused(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
     for wrong, error in (({1}, FeatureNotSupported), (object(), FeatureNotSupported), (
             datetime.datetime(1, 1, 1, tzinfo=datetime.timezone(datetime.timedelta(hours=5))), DatetimeOutOfRange)):
@@ -354,7 +354,7 @@ def test_a_locked_key_makes_others_time_out(db: Any) -> None:
             other.kv.get_for_update(b"a", timeout_s=0.01)
 
 
-def test_who_waits_is_woken_by_close(db: Any) -> None:
+def test_close_wakes_a_waiting_call(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
     live = db.live("SELECT * FROM item")
     live.next()
@@ -562,7 +562,8 @@ def test_another_thread_reads_on(db: Any) -> None:
 
 @pytest.mark.parametrize("moment", ["before it is sent", "when it has come"])
 @pytest.mark.parametrize("call", ["sql", "transaction", "commit"])
-def test_ctrl_c_beside_the_wait(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, moment: str, call: str) -> None:
+def test_ctrl_c_outside_the_wait_leaves_the_connection_usable(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
+                                                              moment: str, call: str) -> None:
     """There is no answer to wait for, and what the server has begun is nobody else's."""
     with shared_database("CREATE TABLE item (id integer PRIMARY KEY)") as url, phantomdb.connect(url) as db:
         transaction = db.transaction() if call == "commit" else None

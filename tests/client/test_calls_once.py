@@ -181,7 +181,7 @@ def losing(db: Any, monkeypatch: pytest.MonkeyPatch, *, is_sent: bool, then: Cal
     monkeypatch.setattr(transport, "exchange", lost)
 
 
-def test_links_that_break_all_the_time(server: Node, db: RemoteDatabase) -> None:
+def test_calls_take_effect_once_while_links_keep_breaking(server: Node, db: RemoteDatabase) -> None:
     """In the middle of calls, most of all: the earlier connection is ended before a call runs again."""
     with ThreadPoolExecutor() as pool:
         db.sql("CREATE TABLE counter (id integer PRIMARY KEY, n integer)")
@@ -292,8 +292,8 @@ def test_run_repeats_its_function_after_a_lost_connection(db: RemoteDatabase, mo
 
 @pytest.mark.parametrize("is_sent", [True, False])
 @pytest.mark.parametrize("is_text", [True, False])
-def test_a_commit_without_an_answer(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch, is_sent: bool, is_text: bool
-                                    ) -> None:
+def test_a_commit_without_an_answer_is_confirmed_or_lost(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch,
+                                                         is_sent: bool, is_text: bool) -> None:
     if is_text:
         txn: Any = db
         db.sql("BEGIN")
@@ -310,7 +310,8 @@ def test_a_commit_without_an_answer(db: RemoteDatabase, monkeypatch: pytest.Monk
     assert db.sql("SELECT count(*) FROM item").fetchall() == [(int(is_sent),)]
 
 
-def test_a_server_that_does_not_come_back(server: Node, db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_write_to_a_server_that_stays_away_is_commit_unknown(server: Node, db: RemoteDatabase,
+                                                               monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client, "GO_ON_TIMEOUT_S", 0.1)
     for number, is_sent in enumerate((True, False)):
         losing(db, monkeypatch, is_sent=is_sent, then=server.stop)
@@ -349,7 +350,7 @@ def test_settings_survive_a_reconnection(server: Node, db: RemoteDatabase) -> No
         assert db.sql("SHOW search_path").fetchall() == [("other, public",)]
 
 
-def test_several_transactions_in_one_call(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_call_of_several_transactions_is_not_repeated(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
     text = "CREATE TABLE one (id integer); INSERT INTO one VALUES (1); INSERT INTO one SELECT id + 1 FROM one"
     db.sql(text)
     assert db.sql("SELECT count(*) FROM one").fetchall() == [(2,)]

@@ -25,7 +25,7 @@ def fields_of(error: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.__name__)
-def test_every_field_of_every_error(kind: Any) -> None:
+def test_each_error_arrives_with_all_its_fields(kind: Any) -> None:
     if issubclass(kind, query_errors.QueryError):
         error = kind("no", position=3, table="t", column="c", constraint="k", detail="d")
     else:

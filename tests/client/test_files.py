@@ -42,7 +42,7 @@ def db(served: Served) -> Iterator[Any]:
     ("COPY item FROM 'empty.csv'; COPY item FROM 'one.csv' CSV; TRUNCATE item; COPY item FROM 'one.csv' CSV", [1, 2]),
     ("COPY (SELECT 7 AS id, 7 AS n) TO 'new' (FORMAT parquet); COPY item FROM 'new' (FORMAT parquet)", [7]),
     ("COPY item FROM 'one.csv' CSV; COPY (SELECT 9, 9) TO 'one.csv' CSV; COPY item FROM 'one.csv' CSV", [1, 2, 9])])
-def test_copy_anywhere_in_a_text(served: Served, db: Any, text: str, ids: list[int]) -> None:
+def test_copy_reads_the_programs_file_anywhere_in_a_text(served: Served, db: Any, text: str, ids: list[int]) -> None:
     db.sql(text)
     assert served.ids() == ids
 
@@ -112,7 +112,7 @@ def test_a_call_that_is_too_large_is_refused_and_ends_nothing(served: Served, db
     assert served.ids() == [1]
 
 
-def test_version_1_has_what_it_had(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_version_1_of_the_protocol_still_loads_and_copies(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(dialing, "VERSION", 1)
     with phantomdb.connect(served.url) as db, db.changes(["item"]) as changes:
         assert db._connection().version == 1 and changes.next(0) is None

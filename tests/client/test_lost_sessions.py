@@ -63,7 +63,7 @@ def test_no_awaited_transaction_runs_under_a_lost_lock(served: Served, relay: Re
 @pytest.mark.parametrize(("text", "is_told"), [
     ("SELECT pg_advisory_lock(1)", True), ("PREPARE one AS SELECT 1", True), ("SELECT pg_advisory_xact_lock(1)", False),
     ("CREATE TEMP TABLE t (n integer)", False), ("SET TIME ZONE 'Asia/Tokyo'", False)])
-def test_what_a_rollback_would_have_left(relay: Relay, text: str, is_told: bool) -> None:
+def test_losing_what_outlives_a_rollback_is_reported(relay: Relay, text: str, is_told: bool) -> None:
     with phantomdb.connect(relay.url) as db:
         db.sql(f"BEGIN; {text}")
         relay.cut()
@@ -78,7 +78,7 @@ def test_what_a_rollback_would_have_left(relay: Relay, text: str, is_told: bool)
     ("SELECT pg_advisory_lock(1)", True), ("CREATE TEMP TABLE item (n integer)", True),
     ("DECLARE c CURSOR WITH HOLD FOR SELECT 1", True), ("SET TIME ZONE 'Asia/Tokyo'", True),
     ("SELECT pg_advisory_xact_lock(1)", False), ("SET LOCAL TIME ZONE 'Asia/Tokyo'", False)])
-def test_what_a_commit_would_have_left(served: Served, relay: Relay, text: str, is_told: bool) -> None:
+def test_losing_what_outlives_a_commit_is_reported(served: Served, relay: Relay, text: str, is_told: bool) -> None:
     with closing(dbapi.connect(relay.url)) as link:
         link.execute("INSERT INTO item VALUES (1, 0)")
         link.execute(text)
@@ -136,7 +136,8 @@ def test_a_query_that_has_written_is_not_said_to_have_had_no_effect(served: Serv
     assert served.ids() == [1]
 
 
-def test_nor_when_the_server_stays_away(served: Served, relay: Relay, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_writing_query_is_commit_unknown_when_the_server_stays_away(served: Served, relay: Relay,
+                                                                      monkeypatch: pytest.MonkeyPatch) -> None:
     async def refuse(_self: object, **_: bool) -> None:
         raise ConnectionLost
 
@@ -156,7 +157,7 @@ def test_nor_when_the_server_stays_away(served: Served, relay: Relay, monkeypatc
     ("SELECT 'f(1)'", False), ("EXPLAIN DELETE FROM item", False), ("EXPLAIN ANALYZE DELETE FROM item", True),
     ("SELECT * INTO other FROM item", True), ("SELECT s.pay /* now */ (1)", True), ('VALUES ("Pay"())', True),
     ("SELECT * FROM überweise(1)", True)])
-def test_which_queries_may_write(query: str, writes: bool) -> None:
+def test_queries_that_may_write_are_recognized(query: str, writes: bool) -> None:
     assert may_write(query) is writes
 
 

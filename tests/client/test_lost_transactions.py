@@ -75,7 +75,7 @@ def test_a_commit_whose_answer_is_lost_is_not_called_lost(served: Served, relay:
     assert served.ids()[0] == 1
 
 
-def test_a_connection_of_dbapi(served: Served, relay: Relay) -> None:
+def test_dbapi_refuses_calls_in_a_lost_transaction(served: Served, relay: Relay) -> None:
     with closing(dbapi.connect(relay.url)) as connection:
         for end in (connection.commit, connection.rollback):
             connection.execute("INSERT INTO item VALUES (1, 0)")
@@ -94,7 +94,7 @@ def test_a_connection_of_dbapi(served: Served, relay: Relay) -> None:
     assert served.ids() == [4]
 
 
-def test_a_transaction_that_sqlalchemy_cannot_replay(served: Served, relay: Relay) -> None:
+def test_sqlalchemy_reports_a_lost_transaction_that_it_cannot_replay(served: Served, relay: Relay) -> None:
     engine = sa.create_engine(relay.url)
     with pytest.raises(sa.exc.OperationalError), engine.begin() as connection:
         connection.execute(sa.text("CREATE TABLE other (id integer)"))

@@ -63,7 +63,7 @@ def test_remote_classes_have_the_methods_and_arguments_of_local_ones(here: type,
             assert arguments is None or arguments == wanted, name
 
 
-def test_what_is_not_there_names_something_else() -> None:
+def test_an_embedded_only_method_names_its_replacement() -> None:
     assert public(Database).issuperset(INSTEAD)
     database = RemoteDatabase.__new__(RemoteDatabase)
     for name in INSTEAD:

@@ -19,7 +19,7 @@ KINDS: dict[str, tuple[Callable[[Any], Any], Callable[[Any], Any]]] = {
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_it_resumes_after_the_commits_of_others(served: Served, relay: Relay, kind: str) -> None:
+def test_a_quiet_subscription_resumes_after_the_commits_of_others(served: Served, relay: Relay, kind: str) -> None:
     subscribe, change = KINDS[kind]
     served.database.create_collection("note")
     with phantomdb.connect(relay.url) as db, subscribe(db) as subscription:

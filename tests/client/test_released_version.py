@@ -78,7 +78,8 @@ OUTPUT = "UniqueViolation 23505 item_pkey\n['-1', '0']\n2500 update {'itemById':
 
 @pytest.mark.parametrize("is_encrypted", [False, True], ids=["plain", "encrypted"])
 @pytest.mark.parametrize("old", ["client", "server"])
-def test_one_side_is_of_the_released_version(released: Release, tmp_path: Path, old: str, is_encrypted: bool) -> None:
+def test_released_and_present_clients_and_servers_work_together(released: Release, tmp_path: Path, old: str,
+                                                                is_encrypted: bool) -> None:
     client, server = (released.python if side == old else [sys.executable] for side in ("client", "server"))
     command = [*server, "-m", "phantomdb.cli", "serve", "data", "--port", "0", "--node-port", "0", "--log-level=error"]
     with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as process:

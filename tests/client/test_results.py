@@ -134,7 +134,7 @@ def test_a_query_starts_again_only_if_nothing_has_followed(relay: Relay) -> None
             first.fetchall()
 
 
-def test_a_cursor_of_dbapi(relay: Relay) -> None:
+def test_a_dbapi_cursor_fetches_pages_and_reports_their_loss(relay: Relay) -> None:
     with closing(dbapi.connect(relay.url)) as connection:
         cursor = connection.execute(QUERIES[0])
         assert cursor.rowcount == COUNT and cursor.fetchone() == ALL[0]

@@ -131,7 +131,7 @@ def test_an_eavesdropper_learns_nothing_and_changes_nothing(served: Served, monk
 
 
 @pytest.mark.skipif(not zmq.has("curve"), reason="this libzmq was built without it")
-def test_libzmq_speaks_it_too(served: Served) -> None:
+def test_libzmq_completes_the_encrypted_handshake(served: Served) -> None:
     key = keys.add(served.folder, "shop", Role.WRITER)
     with zmq.Context() as context, context.socket(zmq.DEALER) as dealer:
         dealer.linger, dealer.rcvtimeo = 0, 10_000
@@ -194,7 +194,7 @@ def test_a_server_for_other_machines_tells_its_url(tmp_path: Path, monkeypatch: 
         gate.secret_of(tmp_path / gate.SECRET_FILE)
 
 
-def test_keys_of_servers_as_text() -> None:
+def test_a_servers_key_is_written_as_text_and_read_back() -> None:
     key = curve.new_key()
     assert curve.read(curve.written(key)) == key
     for text in ("", "abc", curve.written(key) + "a", "ä" * 43):
@@ -241,7 +241,7 @@ def test_a_silent_stranger_is_let_go(served: Served, monkeypatch: pytest.MonkeyP
         assert db._connection().transport is before, "who has said hello may be silent"
 
 
-def test_there_are_so_many_strangers_and_no_more(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_strangers_beyond_the_limit_displace_the_oldest(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(loop, "STRANGERS_MAX", 3)
     with served.connect(served.near) as db, ExitStack() as stack:
         lines = [stack.enter_context(closing(socket.create_connection(served.near, 10))) for _ in range(5)]
@@ -382,7 +382,7 @@ def test_all_ends_with_a_connection_whatever_fails(served: Served, monkeypatch: 
         until(lambda: len(served.server.sessions._holders) == 1)
 
 
-def test_what_a_connection_makes_the_server_keep(served: Served) -> None:
+def test_a_connection_cannot_pile_up_cancellations(served: Served) -> None:
     line = Link(served.near)
     line.send([0, "hello", {"version": 1}])
     assert line.answer(0)[1] == "done"

@@ -97,7 +97,7 @@ def test_what_a_handler_raises_ends_the_call(db: RemoteDatabase, error: BaseExce
     lambda txn: txn.kv.get_for_update(b"key", timeout_s=60), lambda txn: txn.sql("SELECT * FROM item FOR UPDATE"),
     lambda txn: txn.sql("UPDATE item SET n = 2"), lambda txn: txn.sql("LOCK TABLE item")],
     ids=["key", "row", "change", "table"])
-def test_who_waits_for_a_lock_is_stopped(db: RemoteDatabase, wait: Callable[[Any], Any]) -> None:
+def test_a_signal_stops_a_wait_for_a_lock(db: RemoteDatabase, wait: Callable[[Any], Any]) -> None:
     db.sql("SET lock_timeout = '60s'")
     with db.transaction(isolation="read committed") as holder:
         holder.kv.get_for_update(b"key")
@@ -185,7 +185,7 @@ def test_a_handler_closes_the_database(db: RemoteDatabase) -> None:
     assert before_end[0] >= 0 and line.fileno() == -1
 
 
-def test_a_socket_is_closed_by_who_reads_it(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_socket_is_closed_by_its_reader(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its number may be another file's at once."""
     closers: dict[socket.socket, int] = {}
     close = socket.socket.close

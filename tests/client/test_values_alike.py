@@ -171,7 +171,7 @@ def test_open_and_connect_treat_nested_values_alike(both: tuple[Any, Any], way: 
 
 @pytest.mark.parametrize(("seconds", "nanoseconds"), [
     (5, 0), (5, 1999), (1 << 33, 999_999_999), (1 << 34, 0), (-1, 1999)])
-def test_the_timestamp_of_messagepack(seconds: int, nanoseconds: int) -> None:
+def test_messagepacks_timestamp_is_read_as_a_moment(seconds: int, nanoseconds: int) -> None:
     moment = unpacked(msgpack.packb(msgpack.Timestamp(seconds, nanoseconds)))
     since = datetime.timedelta(seconds=seconds, microseconds=nanoseconds // 1000)
     assert moment == datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC) + since

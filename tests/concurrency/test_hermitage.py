@@ -4,7 +4,7 @@ Two or three sessions take turns on `test (id, value)` with the rows (1, 10) and
 gives and whether each commit goes through. `serializable` must refuse whatever no serial order allows; `snapshot` must
 refuse dirty and lost writes and may let write skew through, and `read committed` more, which is shown as well: a level
 that refused everything would pass otherwise. At `read committed` each commit goes through, and a write may wait for
-another transaction. docs/transactions.md has the table of results; test_the_table_of_results compares.
+another transaction. docs/transactions.md has the table of results, and a test compares it.
 
 Each schedule runs with reads through the fast way (an index range or a key in one call), the row executor and the
 vector executor: what is read by each must be validated at commit, predicates that found nothing included.
@@ -371,7 +371,7 @@ def test_what_is_not_touched_is_not_refused(db: phantomdb.Database, way: str) ->
     stage.close()
 
 
-def test_the_table_of_results() -> None:
+def test_the_manual_has_the_results_of_these_schedules() -> None:
     """docs/transactions.md says what these tests show."""
     text = (ROOT / "docs" / "transactions.md").read_text()
     rows = {name: words for name, *words in re.findall(r"^\| (.+?) \| (\w+) \| (\w+) \| (\w+) \|$", text,

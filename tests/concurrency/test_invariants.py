@@ -93,7 +93,7 @@ def test_no_money_is_made_or_lost(tmp_path: Path, partitions: int, durability: s
 @pytest.mark.long
 @pytest.mark.parametrize("durability", ["none", "interval", "commit"])
 @pytest.mark.parametrize("partitions", [1, 4])
-def test_no_money_is_made_or_lost_long(tmp_path: Path, partitions: int, durability: str) -> None:
+def test_no_money_is_made_or_lost_in_long_runs(tmp_path: Path, partitions: int, durability: str) -> None:
     bank(tmp_path / "db", threads=8, transfers=1000 if durability != "commit" else 300, partitions=partitions,
          durability=durability, seed=7)
 

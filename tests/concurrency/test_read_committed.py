@@ -329,7 +329,7 @@ def test_deferred_constraints_are_checked_at_commit(db: phantomdb.Database, one:
     assert db.sql("SELECT count(*) FROM late").scalar() == 1
 
 
-def test_in_a_transaction_of_the_program(db: phantomdb.Database) -> None:
+def test_read_committed_works_in_a_transaction_of_the_program(db: phantomdb.Database) -> None:
     with db.transaction(isolation="read committed") as txn:
         txn.sql("UPDATE item SET n = n + 1 WHERE id = 1")
         db.sql("UPDATE item SET n = 8 WHERE id = 2")
@@ -411,7 +411,7 @@ def test_nothing_is_lost_and_nobody_is_refused(durability: Any) -> None:
         assert not db.store.term.locks._locks and db.verify()
 
 
-def test_a_row_that_is_locked_is_not_changed_by_who_takes_no_locks() -> None:
+def test_a_locked_row_is_not_changed_by_writers_without_locks() -> None:
     """FOR UPDATE and a later UPDATE, beside plain ones that may have written the row a moment before."""
     def lock(db: phantomdb.Database, seed: int) -> None:
         dice, session = random.Random(seed), SqlSession(db.session())

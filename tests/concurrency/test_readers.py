@@ -152,17 +152,17 @@ def test_readers_see_right_values_until_the_database_closes(tmp_path: Path, opti
 @pytest.mark.long
 @pytest.mark.parametrize("round_", range(10))
 @pytest.mark.parametrize("partitions", [1, 4])
-def test_readers_see_right_values_long(tmp_path: Path, round_: int, partitions: int) -> None:
+def test_readers_see_right_values_in_long_runs(tmp_path: Path, round_: int, partitions: int) -> None:
     read_write_close(tmp_path / "db", 5.0 if round_ == 0 else 0.3, partitions=partitions,
                      max_open_tables=16, block_cache_bytes=(round_ % 3) << 14)
 
 
-def test_closing_while_everything_is_in_use(tmp_path: Path) -> None:
+def test_closing_waits_for_operations_in_progress(tmp_path: Path) -> None:
     for round_ in range(8):
         read_write_close(tmp_path / f"db{round_}", 0.02 * round_, readers=2)
 
 
-def test_two_threads_on_one_scan(tmp_path: Path) -> None:
+def test_a_second_thread_on_one_scan_is_refused(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db", durability="none", **{**SMALL, "block_cache_bytes": 0}) as db:
         rows = [(key_of(number), b"v" * 500) for number in range(4000)]
         for start in range(0, 4000, 200):
@@ -211,7 +211,7 @@ def test_scan_keeps_what_it_began_with(tmp_path: Path) -> None:
             assert found[1] == rows[::-1]
 
 
-def test_closing_one_handle_in_another_thread(tmp_path: Path) -> None:
+def test_closing_a_handle_in_another_thread_spares_the_others(tmp_path: Path) -> None:
     from phantomdb.core.errors import SnapshotClosed
     with phantomdb.open(tmp_path / "db", durability="none", **SMALL) as db:
         db.kv.write([(key_of(number), b"v") for number in range(1000)])

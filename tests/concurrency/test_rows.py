@@ -205,12 +205,13 @@ def many_sessions(path: Path, *, steps: int, seed: int, **options: Any) -> None:
 
 
 @pytest.mark.parametrize("partitions", [1, 4])
-def test_statements_of_many_sessions(tmp_path: Path, partitions: int) -> None:
+def test_many_sessions_keep_tables_consistent(tmp_path: Path, partitions: int) -> None:
     many_sessions(tmp_path / "db", steps=15, seed=1, partitions=partitions, durability="none")
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("durability", ["none", "commit"])
 @pytest.mark.parametrize("partitions, seed", [(1, 2), (4, 3)])
-def test_statements_of_many_sessions_long(tmp_path: Path, partitions: int, seed: int, durability: Any) -> None:
+def test_many_sessions_keep_tables_consistent_in_long_runs(tmp_path: Path, partitions: int, seed: int,
+                                                           durability: Any) -> None:
     many_sessions(tmp_path / "db", steps=400, seed=seed, partitions=partitions, durability=durability)

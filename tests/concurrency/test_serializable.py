@@ -169,7 +169,7 @@ def test_random_transactions_are_strictly_serializable(tmp_path: Path, options: 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("partitions", [1, 4])
 @pytest.mark.parametrize("durability", ["none", "commit"])
-def test_random_transactions_are_strictly_serializable_many(tmp_path: Path, seed: int, partitions: int,
+def test_many_random_transactions_are_strictly_serializable(tmp_path: Path, seed: int, partitions: int,
                                                             durability: str) -> None:
     list_append(tmp_path / "db", 8, 1000 if durability == "none" else 300, seed, partitions=partitions,
                 durability=durability)
@@ -215,7 +215,7 @@ def test_write_skew_is_refused_only_at_serializable(db: phantomdb.Database, sett
             assert db.kv.multi_get([b"alice", b"bob"]) == [b"off", b"on"]
 
 
-def test_validation_of_blocks_that_nothing_keeps(tmp_path: Path) -> None:
+def test_blocks_are_not_freed_while_validation_reads_them(tmp_path: Path) -> None:
     """Without a cache a block goes as soon as nobody inside the guard reads it, also while a commit looks at it.
     Freeing happens every now and then: the one key that changed is each time another of those that were read."""
     options = {**SMALL, "block_cache_bytes": 0, "retention_s": 60, "value_threshold_bytes": 4096}
@@ -258,7 +258,7 @@ def test_a_phantom_is_refused_only_at_serializable(db: phantomdb.Database, settl
             assert db.kv.get(b"total") is None
 
 
-def test_phantom_by_delete_and_by_range_delete(db: phantomdb.Database, settle: Callable[[], None]) -> None:
+def test_phantoms_by_delete_and_range_delete_are_refused(db: phantomdb.Database, settle: Callable[[], None]) -> None:
     for remove in (lambda: db.kv.delete(b"b"), lambda: db.kv.delete_range(b"b", b"b\0"), lambda: db.kv.delete_range()):
         db.kv.write([(b"a", b"1"), (b"b", b"2")])
         scanning, reading, apart = db.transaction(), db.transaction(), db.transaction()
@@ -274,7 +274,7 @@ def test_phantom_by_delete_and_by_range_delete(db: phantomdb.Database, settle: C
         apart.commit()
 
 
-def test_lost_update_is_refused_at_both(db: phantomdb.Database, settle: Callable[[], None]) -> None:
+def test_a_lost_update_is_refused_at_both_levels(db: phantomdb.Database, settle: Callable[[], None]) -> None:
     db.kv.put(b"counter", b"0")
     for isolation in ("serializable", "snapshot"):
         one = db.transaction(isolation=isolation)                # type: ignore[arg-type]

@@ -62,5 +62,5 @@ async def work(folder: Path) -> None:
     await client.close()
 
 
-def test_a_mapper_for_asyncio(tmp_path: Path) -> None:
+def test_beanie_does_its_ordinary_work(tmp_path: Path) -> None:
     asyncio.run(work(tmp_path / "db"))

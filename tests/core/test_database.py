@@ -160,7 +160,7 @@ def test_keys_up_to_the_limit_and_no_longer(opened: Opener) -> None:
 
 
 @pytest.mark.parametrize("threshold", [64, 4096, 32_768])
-def test_values_around_the_threshold(opened: Opener, threshold: int) -> None:
+def test_values_around_the_threshold_are_read_back(opened: Opener, threshold: int) -> None:
     db = opened(value_threshold_bytes=threshold)
     sizes = [0, 1, threshold - 1, threshold, threshold + 1, threshold * 3, 1 << 20]
     values = {b"%08d" % size: os.urandom(size) for size in sizes}
@@ -180,14 +180,14 @@ def test_values_around_the_threshold(opened: Opener, threshold: int) -> None:
     assert list(db.kv.scan(reverse=True)) == expected[::-1]
 
 
-def test_a_batch_larger_than_the_memtables(db: phantomdb.Database) -> None:
+def test_a_batch_may_exceed_the_memtables(db: phantomdb.Database) -> None:
     db.kv.write((b"%06d" % number, b"v" * 60) for number in range(30_000))
     db.kv.write({b"%06d" % number: b"w" * 60 if number % 2 else None for number in range(30_000)})
     assert list(db.kv.scan()) == [(b"%06d" % number, b"w" * 60) for number in range(1, 30_000, 2)]
 
 
 @pytest.mark.parametrize("partitions", [1, 3])
-def test_a_transaction_larger_than_a_memtable(opened: Any, partitions: int) -> None:
+def test_a_transaction_may_exceed_a_memtable_within_the_budget(opened: Any, partitions: int) -> None:
     """It gets a memtable of its own size, within the budget, as often as one comes; and is there after a crash."""
     options: dict[str, Any] = {"memtable_bytes": 4 << 20, "value_threshold_bytes": 4096, "block_cache_bytes": 1 << 20}
     db = opened(partitions=partitions, **options)
@@ -376,12 +376,12 @@ def test_an_unknown_option_is_a_type_error(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("wrong", [5, None, [b"a"]])
-def test_a_path_is_a_path(wrong: Any) -> None:
+def test_a_path_of_another_type_is_a_type_error(wrong: Any) -> None:
     with pytest.raises(TypeError):
         phantomdb.open(wrong)
 
 
-def test_paths_of_every_kind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, small: dict[str, Any]) -> None:
+def test_paths_of_every_kind_are_opened(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, small: dict[str, Any]) -> None:
     monkeypatch.chdir(tmp_path)
     for path in ("plain", Path("object"), "with space", "with-ümläut"):
         with phantomdb.open(path, **small) as db:
@@ -392,7 +392,7 @@ def test_paths_of_every_kind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, sm
         assert (tmp_path / path).is_dir()
 
 
-def test_reopening_with_other_options(opened: Opener) -> None:
+def test_reopening_with_other_options_keeps_the_data(opened: Opener) -> None:
     rows = [(b"%04d" % number, b"%d" % number * 30) for number in range(3000)]
     variants: list[dict[str, Any]] = [
         {"partitions": 2}, {"compression": "none", "block_bytes": 4096}, {"level_count": 7, "table_bytes": 1 << 20},
@@ -410,7 +410,7 @@ def test_reopening_with_other_options(opened: Opener) -> None:
     assert list(opened().kv.scan()) == rows[:len(variants) * 400]
 
 
-def test_fewer_levels_than_before(opened: Opener) -> None:
+def test_fewer_levels_than_before_are_never_misread(opened: Opener) -> None:
     """A tree that is deeper than the options ask for is either taken over or refused by name, and never misread."""
     db = opened(level_count=7)
     db.kv.put(b"a", b"1")
@@ -434,7 +434,7 @@ def test_partitions_are_fixed_at_creation(opened: Opener) -> None:
     assert opened().options.partitions == 4
 
 
-def test_one_process_at_a_time(opened: Opener, tmp_path: Path) -> None:
+def test_a_second_process_is_refused(opened: Opener, tmp_path: Path) -> None:
     db = opened()
     script = f"""
         import phantomdb
@@ -601,7 +601,7 @@ def test_the_simulated_disk_opens_by_the_same_call(small: dict[str, Any]) -> Non
             assert len(list(db.kv.scan())) == number + 1
 
 
-def test_a_database_in_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_database_in_memory_is_new_and_has_no_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each is a new one, without files."""
     monkeypatch.chdir(tmp_path)
     for durability in ("commit", "none"):

@@ -256,7 +256,7 @@ def test_synced_data_is_what_was_there_at_the_sync(steps: list[tuple[str, int, b
 
 # ---- crash sweeps
 
-def test_every_step_of_an_atomic_write() -> None:
+def test_an_atomic_write_is_old_or_new_at_every_step() -> None:
     """The sweep that the module's docstring describes, on the one operation everybody relies on."""
     class PowerCut(Exception):
         pass
@@ -365,7 +365,7 @@ def test_a_full_disk_refuses_to_grow() -> None:
     assert disk.used_bytes == 0
 
 
-def test_full_disk_through_the_seam() -> None:
+def test_a_full_disk_reaches_the_extensions_as_disk_full() -> None:
     fs = BridgedFileSystem(MemoryFileSystem(capacity_bytes=10))
     with fs.open("/a", CREATE) as file, pytest.raises(errors.DiskFull):
         file.allocate(11)
@@ -390,7 +390,7 @@ def test_fault_strikes_the_operation_it_names() -> None:
     assert faulty.failures == 1
 
 
-def test_fault_for_ever_until_healed() -> None:
+def test_a_lasting_fault_strikes_until_it_is_healed() -> None:
     faulty = FaultyFileSystem(MemoryFileSystem())
     faulty.fail("open", errno=errno.ENOSPC, count=None)
     fs = BridgedFileSystem(faulty)

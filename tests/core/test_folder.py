@@ -61,7 +61,7 @@ def test_files_that_have_our_names_are_not_replaced(tmp_path: Path, name: str) -
     assert are_there()
 
 
-def test_a_database_of_another_program(tmp_path: Path) -> None:
+def test_a_database_of_another_program_is_left_alone(tmp_path: Path) -> None:
     """LevelDB's files."""
     are_there = put(tmp_path, ["MANIFEST-000004", "000003.log", "000005.ldb"])
     (tmp_path / "CURRENT").write_text("MANIFEST-000004\n")

@@ -59,7 +59,7 @@ def test_options_are_those_of_the_first(tmp_path: Path) -> None:
     phantomdb.open(tmp_path, durability="commit").close()
 
 
-def test_it_is_closed_when_nothing_refers_to_it(tmp_path: Path) -> None:
+def test_a_database_is_closed_when_nothing_refers_to_it(tmp_path: Path) -> None:
     db = phantomdb.open(tmp_path)
     db.sql("CREATE TABLE item (id integer)")
     db.collection("thing").insert_one({"a": 1})
@@ -84,7 +84,7 @@ def test_databases_in_memory_are_shared_only_when_meant() -> None:
         assert db.kv.get(b"a") is None
 
 
-def test_neither_copied_nor_pickled(tmp_path: Path) -> None:
+def test_handles_are_neither_copied_nor_pickled(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path) as db, db.transaction() as transaction, db.kv.snapshot() as snapshot, \
             phantomdb.dbapi.connect(tmp_path) as connection:
         db.sql("CREATE TABLE t (a integer)")
@@ -98,7 +98,7 @@ def test_neither_copied_nor_pickled(tmp_path: Path) -> None:
         assert db.kv.get(b"a") == b"1"
 
 
-def test_a_folder_that_was_removed_or_replaced(tmp_path: Path) -> None:
+def test_a_removed_or_replaced_folder_is_opened_anew(tmp_path: Path) -> None:
     """Somebody removes the folder, to begin anew, and runs the notebook's cells again."""
     with phantomdb.open(tmp_path / "data") as db:
         db.kv.put(b"a", b"1")

@@ -58,7 +58,7 @@ def test_a_checkpoint_holds_what_was_committed(partitions: int) -> None:
     assert state_of(disk, "/copy2") == expected | {b"later": b"1"}
 
 
-def test_a_checkpoint_of_nothing() -> None:
+def test_a_checkpoint_of_an_empty_database_opens() -> None:
     disk = MemoryFileSystem()
     with opened(disk) as db:
         disk.make_dir("/copy")                           # an empty folder will do
@@ -241,7 +241,7 @@ def test_who_has_it_open_is_told() -> None:
     assert verify("/db", file_system=disk)
 
 
-def test_a_folder_without_a_database() -> None:
+def test_a_folder_without_a_database_is_refused() -> None:
     disk = MemoryFileSystem()
     disk.make_dir("/empty")
     for path in ("/empty", "/nowhere"):

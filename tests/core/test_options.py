@@ -60,14 +60,14 @@ def test_level0_counts_must_ascend(counts: tuple[int, int, int]) -> None:
         Options(level0_compaction_count=counts[0], level0_slowdown_count=counts[1], level0_stop_count=counts[2])
 
 
-def test_values_that_are_fine() -> None:
+def test_valid_values_are_accepted() -> None:
     assert Options(partitions=None).partitions is None
     assert Options(retention_s=5).retention_s == 5
     disk = MemoryFileSystem()
     assert Options(file_system=disk).file_system is disk
 
 
-def test_immutable_and_checked_again_when_replaced() -> None:
+def test_options_are_immutable_and_checked_when_replaced() -> None:
     options = Options()
     with pytest.raises(dataclasses.FrozenInstanceError):
         options.partitions = 2       # type: ignore[misc]

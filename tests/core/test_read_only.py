@@ -56,7 +56,7 @@ def test_reading_changes_nothing(folder: Path) -> None:
         db.sql("INSERT INTO item VALUES (3, 'pan')")
 
 
-def test_a_folder_of_somebody_else(folder: Path) -> None:
+def test_a_folder_of_another_user_can_be_read(folder: Path) -> None:
     for path in (folder, *folder.iterdir()):
         path.chmod(0o555 if path.is_dir() else 0o444)
     for parent in folder.parents:
@@ -67,7 +67,7 @@ def test_a_folder_of_somebody_else(folder: Path) -> None:
     assert done.stdout == f"(2, 'pot') True {folder}\n", done.stderr
 
 
-def test_who_writes_is_alone(folder: Path, tmp_path: Path) -> None:
+def test_a_writer_keeps_read_only_openers_out(folder: Path, tmp_path: Path) -> None:
     program = "import sys, phantomdb; db = phantomdb.open(sys.argv[1]); print(1, flush=True); sys.stdin.read()"
     with subprocess.Popen([sys.executable, "-c", program, folder], stdin=subprocess.PIPE, stdout=subprocess.PIPE
                           ) as process:
@@ -79,7 +79,8 @@ def test_who_writes_is_alone(folder: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("can_lock", [True, False])
-def test_a_checkpoint_that_was_never_opened(folder: Path, tmp_path: Path, can_lock: bool) -> None:
+def test_a_checkpoint_is_read_without_ever_being_opened_for_writing(folder: Path, tmp_path: Path,
+                                                                    can_lock: bool) -> None:
     copy = tmp_path / "copy"
     with phantomdb.open(folder) as db:
         db.checkpoint(copy)

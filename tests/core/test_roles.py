@@ -77,7 +77,7 @@ def test_a_statement_needs_exactly_its_role(database: Database, least: Role, tex
         session.session.close()
 
 
-def test_parameters_and_many_rows(database: Database) -> None:
+def test_a_reader_cannot_write_by_parameters_or_batches(database: Database) -> None:
     text = "INSERT INTO item VALUES (?, ?) ON CONFLICT (id) DO UPDATE SET name = excluded.name"
     writer, reader = (SqlSession(database.session(role=role)) for role in (Role.WRITER, Role.READER))
     for _ in range(3):

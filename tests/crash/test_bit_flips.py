@@ -134,7 +134,7 @@ def test_a_flipped_bit_gives_the_right_answer_or_a_named_error(kind: str, closed
 @pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("closed", [True, False], ids=["closed", "killed"])
-def test_long_every_byte_flipped(kind: str, closed: bool) -> None:
+def test_no_flipped_byte_gives_a_wrong_answer(kind: str, closed: bool) -> None:
     check_flips("commit", closed, kind, None)
 
 
@@ -147,7 +147,7 @@ def test_a_flipped_unsynced_bit_leaves_a_whole_earlier_state(kind: str) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind != "log"])
 @pytest.mark.parametrize("closed", [True, False], ids=["closed", "killed"])
-def test_long_every_byte_flipped_unsynced(kind: str, closed: bool) -> None:
+def test_no_flipped_unsynced_byte_gives_a_wrong_answer(kind: str, closed: bool) -> None:
     check_flips("none", closed, kind, None)
 
 

@@ -51,7 +51,7 @@ def test_a_crash_during_recovery_loses_nothing(scenario: Scenario) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("scenario", ALL)
-def test_long_crashes_during_recovery(scenario: Scenario) -> None:
+def test_long_crashes_during_recovery_lose_nothing(scenario: Scenario) -> None:
     sweep(scenario, stride=9, first=4, torn_seeds=2, check=functools.partial(check_recovery, stride=2))
 
 
@@ -120,7 +120,7 @@ class Threads:
 
 
 @pytest.mark.parametrize("durability", ["commit", "interval", "none"])
-def test_crash_under_concurrent_commits(durability: str) -> None:
+def test_a_crash_under_concurrent_commits_keeps_their_order(durability: str) -> None:
     Threads(durability, 4, 15).run(stride=12)
 
 
@@ -164,7 +164,7 @@ def test_a_sync_claims_no_record_whose_value_came_later(mode: Literal["lost", "k
 
 @pytest.mark.long
 @pytest.mark.parametrize("durability", ["commit", "interval", "none"])
-def test_long_crash_under_concurrent_commits(durability: str) -> None:
+def test_long_crashes_under_concurrent_commits_keep_their_order(durability: str) -> None:
     Threads(durability, 6, 60).run(stride=1)
 
 

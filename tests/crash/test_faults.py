@@ -163,7 +163,7 @@ def test_a_failing_sync_loses_nothing_acknowledged(name: str) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("number", [errno.EIO, errno.ENOSPC], ids=["EIO", "ENOSPC"])
 @pytest.mark.parametrize("name", NAMES)
-def test_long_every_operation_fails(name: str, number: int) -> None:
+def test_no_failing_operation_loses_acknowledged_data(name: str, number: int) -> None:
     for n in range(count_operations(scenario(name))):
         for once in (True, False):
             nth_operation_fails(name, n, number, once=once)
@@ -171,7 +171,7 @@ def test_long_every_operation_fails(name: str, number: int) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", NAMES)
-def test_long_every_sync_fails(name: str) -> None:
+def test_no_failing_sync_loses_acknowledged_data(name: str) -> None:
     n = 0
     while nth_sync_fails(name, n, "", count=1) or n < 100:
         nth_sync_fails(name, n, "", count=None)
@@ -326,7 +326,7 @@ def test_a_failed_sync_fails_all_who_wait_for_it(value_bytes: int) -> None:
 
 
 @pytest.mark.parametrize("durability", ["none", "interval"])
-def test_a_failed_sync_without_waiting(durability: str) -> None:
+def test_a_failed_background_sync_stops_writing(durability: str) -> None:
     """Nobody waits for this sync, but later ones must not pretend: db.sync() refuses, and so do writes."""
     disk = FaultyFileSystem(MemoryFileSystem())
     options = {**SMALL, "durability": durability, "sync_interval_ms": 10}

@@ -132,7 +132,7 @@ def test_each_way_to_exit_keeps_the_data(tmp_path: Path, ending: str, durability
         assert db.kv.get(b"key") == b"value"
 
 
-def test_an_error_ends_it(tmp_path: Path) -> None:
+def test_an_uncaught_error_prints_one_traceback_and_keeps_the_data(tmp_path: Path) -> None:
     """Only Python's own traceback is there."""
     done = run(tmp_path / "db", ending="rows = db.kv.scan(); raise SystemError('mine')")
     assert done.returncode == 1

@@ -80,7 +80,7 @@ class Subscriber:
 
 
 @pytest.mark.parametrize("end", [signal.SIGKILL, signal.SIGTERM])
-def test_kill_9_under_load(tmp_path: Path, end: signal.Signals) -> None:
+def test_a_server_killed_under_load_loses_nothing_acknowledged(tmp_path: Path, end: signal.Signals) -> None:
     folder = tmp_path / "db"
     with phantomdb.open(folder) as db:
         db.sql("CREATE TABLE item (id integer PRIMARY KEY)")

@@ -207,7 +207,7 @@ def test_errors_say_what_psycopg_says(connection: dbapi.Connection) -> None:
     assert error.diag.message_detail == "Failing row contains (-1)."
 
 
-def test_interrupt_from_another_thread(connection: dbapi.Connection) -> None:
+def test_another_thread_interrupts_a_statement(connection: dbapi.Connection) -> None:
     timer = threading.Timer(0.2, connection.interrupt)
     timer.start()
     with pytest.raises(dbapi.OperationalError) as caught:
@@ -274,7 +274,7 @@ def test_fetch_methods_share_one_position(connection: dbapi.Connection) -> None:
     assert list(cursor.execute("VALUES (1), (2)")) == [(1,), (2,)]
 
 
-def test_fetching_without_a_result(connection: dbapi.Connection) -> None:
+def test_fetching_without_a_result_is_refused(connection: dbapi.Connection) -> None:
     cursor = connection.cursor()
     for _ in range(2):
         for fetch in (cursor.fetchone, cursor.fetchmany, cursor.fetchall, cursor.arrow):
@@ -306,7 +306,7 @@ def test_each_style_of_parameters_is_taken(connection: dbapi.Connection, text: s
     assert connection.execute(text, parameters).fetchall() == [(1, "a")]
 
 
-def test_parameters_that_are_missing(connection: dbapi.Connection) -> None:
+def test_missing_parameters_are_refused(connection: dbapi.Connection) -> None:
     for text, parameters in (("SELECT ?, ?", (1,)), ("SELECT :a", {"b": 1}), ("SELECT ?", (object(),))):
         with pytest.raises((dbapi.ProgrammingError, dbapi.NotSupportedError)):
             connection.execute(text, parameters)
@@ -332,7 +332,7 @@ def test_executemany_counts_all_its_rows(connection: dbapi.Connection) -> None:
     assert cursor.executemany("DELETE FROM item WHERE id = ?", []).rowcount == 0
 
 
-def test_executemany_with_values_of_many_types(connection: dbapi.Connection) -> None:
+def test_executemany_takes_values_of_mixed_types(connection: dbapi.Connection) -> None:
     connection.executemany("INSERT INTO item VALUES (?, ?, ?)",
                            [(1, None, 1), (2, "b", 2.5), (3, "c", Decimal("3.25"))])
     assert connection.execute("SELECT price FROM item ORDER BY id").fetchall() == [

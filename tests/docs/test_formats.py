@@ -332,7 +332,7 @@ def test_tables_hold_what_was_flushed(folder: Path) -> None:
     assert values == BIG
 
 
-def test_the_log_holds_what_was_not(folder: Path) -> None:
+def test_the_log_holds_the_commits_that_were_not_flushed(folder: Path) -> None:
     snapshot, tables = tree_of(folder)
     records: list[tuple[int, bytes]] = []
     for path in sorted(folder.glob("*.log")):

@@ -64,7 +64,7 @@ def client(port: int) -> Iterator[Any]:
         yield made
 
 
-def test_it_is_a_table(package: Path) -> None:
+def test_redis_keys_are_rows_of_a_table(package: Path) -> None:
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
         redis = db.frontend("redis").execute
         assert redis("SET", "a", "1") == "OK" and redis("INCR", "a") == 2

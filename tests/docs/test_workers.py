@@ -57,7 +57,7 @@ def url(tmp_path: Path) -> Iterator[str]:
             server.communicate()
 
 
-def test_workers_of_a_web_application(url: str, tmp_path: Path) -> None:
+def test_web_workers_lose_no_transfer_and_rarely_retry(url: str, tmp_path: Path) -> None:
     with httpx.Client(base_url=url, timeout=60) as client:
         for number in range(4):
             client.post(f"/accounts/{number}", params={"balance": 1000}).raise_for_status()
@@ -74,7 +74,7 @@ def test_workers_of_a_web_application(url: str, tmp_path: Path) -> None:
     assert (tmp_path / "tries").stat().st_size <= 1.05 * 401
 
 
-def test_workers_of_a_queue(tmp_path: Path) -> None:
+def test_queue_workers_do_each_job_once_and_rarely_retry(tmp_path: Path) -> None:
     setup = QUEUE.partition('db.sql("INSERT')[0]
     loop = "count = 0\nwhile db.run(work):\n    count += 1\nprint(count)\n"
     (tmp_path / "worker.py").write_text(COUNTED + setup + loop, "utf-8")

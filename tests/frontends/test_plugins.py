@@ -29,7 +29,7 @@ class CountFrontend:
 """
 
 
-def test_routes_of_a_frontend(tmp_path: Path) -> None:
+def test_a_frontend_adds_its_routes(tmp_path: Path) -> None:
     with installed(tmp_path, {"counting": COUNT}, {"count": "counting:CountFrontend"}), served() as client:
         assert client.get("/count/item").json() == client.service.database.frontend("count")("item") == 3
         assert client.get("/count/none").json()["error"]["code"] == "undefined_table"

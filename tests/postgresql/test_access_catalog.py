@@ -67,7 +67,7 @@ def shown_by(db: phantomdb.Database) -> list[object]:
         return shown(connection)
 
 
-def test_the_system_tables_and_a_dump(postgresql: PostgresServer, tmp_path: Path) -> None:
+def test_system_tables_equal_postgresqls_also_after_a_dump(postgresql: PostgresServer, tmp_path: Path) -> None:
     with postgresql.connect() as connection, connection.transaction(force_rollback=True):
         connection.execute(ROLES + RULES)
         wanted = shown(connection)

@@ -37,7 +37,7 @@ def complaints(statements: list[list[Any]]) -> list[str]:
     return wrong
 
 
-def test_a_sample_of_the_scripts() -> None:
+def test_sampled_scripts_give_the_recorded_answers() -> None:
     wrong = {name: found for name in list(SCRIPTS)[::SAMPLE] if (found := complaints(SCRIPTS[name]))}
     assert not wrong, "\n".join(f"{name}: {text}" for name, found in wrong.items() for text in found[:3])
 

@@ -57,7 +57,7 @@ def test_every_answer_is_the_models(operations: list[Operation], options: dict[s
 
 @settings(max_examples=20)
 @given(OPERATIONS, OPTIONS)
-def test_on_the_simulated_disk(operations: list[Operation], options: dict[str, Any]) -> None:
+def test_answers_on_the_simulated_disk_equal_the_model(operations: list[Operation], options: dict[str, Any]) -> None:
     run_in_memory(operations, options)
 
 
@@ -105,19 +105,19 @@ def require_equal_histories(operations: list[Operation]) -> None:
 
 @settings(max_examples=8)
 @given(OPERATIONS)
-def test_equal_histories_under_all_options(operations: list[Operation]) -> None:
+def test_a_history_gives_the_same_answers_under_all_options(operations: list[Operation]) -> None:
     require_equal_histories(operations)
 
 
 @pytest.mark.long
 @settings(max_examples=1000)
 @given(OPERATIONS, OPTIONS)
-def test_every_answer_is_the_models_many(operations: list[Operation], options: dict[str, Any]) -> None:
+def test_many_histories_equal_the_model(operations: list[Operation], options: dict[str, Any]) -> None:
     run_on_disk(operations, options)
 
 
 @pytest.mark.long
 @settings(max_examples=300)
 @given(OPERATIONS)
-def test_equal_histories_under_all_options_many(operations: list[Operation]) -> None:
+def test_many_histories_give_the_same_answers_under_all_options(operations: list[Operation]) -> None:
     require_equal_histories(operations)

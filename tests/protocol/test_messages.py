@@ -30,14 +30,14 @@ PLAIN = [
 
 
 @pytest.mark.parametrize("value", PLAIN, ids=lambda value: str(value)[:20])
-def test_as_the_library_writes_it(value: Any) -> None:
+def test_plain_values_are_packed_as_msgpack_packs_them(value: Any) -> None:
     data = msgpack.packb(value)
     assert packed(value) == data
     assert unpacked(data) == msgpack.unpackb(data, strict_map_key=False)
 
 
 @pytest.mark.parametrize("value", EDGES)
-def test_whole_numbers_of_any_size(value: int) -> None:
+def test_integers_of_any_size_are_read_back(value: int) -> None:
     assert unpacked(packed([value])) == [value]
 
 
@@ -48,7 +48,7 @@ def test_extensions_of_each_size_equal_msgpacks(size: int) -> None:
     assert own.unpack(msgpack.packb(msgpack.ExtType(5, bytes(size)))) == (5, bytes(size))
 
 
-def test_short_floats_and_numbers_in_more_bytes_than_they_need() -> None:
+def test_short_floats_and_padded_numbers_are_read() -> None:
     assert unpacked(msgpack.packb(1.5, use_single_float=True)) == 1.5
     assert unpacked(b"\xcf" + bytes(7) + b"\x05") == unpacked(b"\xd3" + bytes(7) + b"\x05") == 5
 
@@ -67,7 +67,7 @@ def test_the_head_of_a_list_is_read_without_the_rest() -> None:
             codec.head(data, 2)
 
 
-def test_results_in_arrow_that_are_damaged() -> None:
+def test_damaged_arrow_results_are_corruption() -> None:
     with phantomdb.open("/db", file_system=MemoryFileSystem()) as database:
         result = database.sql("SELECT i, 'cup ' || i AS name FROM generate_series(1, 20000) AS i")
         found = result.streams(10_000, 100_000)
@@ -82,7 +82,7 @@ def test_results_in_arrow_that_are_damaged() -> None:
         ReceivedRows(result.names[:1], result.types[:1], streams)
 
 
-def test_what_cannot_be_written() -> None:
+def test_unsupported_values_are_refused() -> None:
     deep: list[Any] = []
     for _ in range(1000):
         deep = [deep]
@@ -99,7 +99,7 @@ def test_damaged_values_raise_corruption(data: bytes) -> None:
         unpacked(data)
 
 
-def test_lists_that_claim_much_get_little() -> None:
+def test_a_list_that_claims_too_many_items_is_corruption() -> None:
     data = b"\xdd\x00\x0f\x00\x00" * 400 + bytes(1 << 20)         # 400 in each other, of a million items each
     with pytest.raises(CorruptionError):
         unpacked(data)
@@ -115,7 +115,7 @@ def some_value(chance: random.Random, depth: int = 0) -> Any:
     return items if kind == 6 else {str(place): item for place, item in enumerate(items)}
 
 
-def test_values_and_damage_at_random() -> None:
+def test_random_values_are_read_back_and_damage_is_harmless() -> None:
     chance = random.Random(1)
     for _ in range(1000):
         value = some_value(chance)
@@ -133,7 +133,7 @@ def test_values_and_damage_at_random() -> None:
 
 # -------------------------------------------------------------------- frames
 
-def test_frames_in_pieces_of_any_size() -> None:
+def test_frames_are_read_from_pieces_of_any_size() -> None:
     chance = random.Random(1)
     bodies = [chance.randbytes(chance.choice((0, 1, 255, 256, 5000))) for _ in range(200)]
     data, received, found = b"".join(map(frames.message, bodies)), Frames(5000), []
@@ -157,7 +157,7 @@ def test_a_ping_is_answered_with_its_context() -> None:
     assert received.answers == frames.command(b"\x04PONG" + bytes(range(16)))      # no context is longer
 
 
-def test_frames_that_cannot_be() -> None:
+def test_malformed_frames_are_refused() -> None:
     for data, error in ((b"\x80\x00", CorruptionError), (b"\x02" + b"\xff" * 8, LimitExceeded),
                         (b"\x00\x65", LimitExceeded)):
         received = Frames(100)
@@ -225,7 +225,7 @@ def test_other_calls_are_left_for_the_usual_way(call: Any) -> None:
         assert answer_of(Frames(100), server.client, 0)[4] == [()]
 
 
-def test_damaged_calls_at_random() -> None:
+def test_damaged_calls_are_answered_or_left_to_the_general_path() -> None:
     """Each ends in an answer, or is left for the general path, which reports the damage."""
     chance, left = random.Random(1), 0
     for _ in range(2000):
@@ -237,7 +237,7 @@ def test_damaged_calls_at_random() -> None:
     assert 0 < left < 2000
 
 
-def test_a_client_that_does_not_read() -> None:
+def test_answers_are_kept_for_a_client_that_does_not_read() -> None:
     """What it has not taken is kept for it."""
     with Server() as server:
         server.connection.setblocking(False)

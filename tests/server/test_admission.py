@@ -191,7 +191,7 @@ def test_connections_beyond_the_limit_are_refused(serve: Serve, kind: type[Clien
 
 
 @each_protocol
-def test_size_of_a_message(serve: Serve, kind: type[Client]) -> None:
+def test_a_message_beyond_the_limit_is_refused(serve: Serve, kind: type[Client]) -> None:
     server = serve(body_bytes_max=2000)
     for size in (2000, 300_000):
         client = server.client(kind)

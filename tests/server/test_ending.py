@@ -57,7 +57,7 @@ def test_the_log_and_the_exit_status_tell_why_it_ended(tmp_path: Path, program: 
     assert "a secret" not in json.dumps(end)
 
 
-def test_a_crash_has_a_last_word(tmp_path: Path) -> None:
+def test_a_crash_prints_its_signal(tmp_path: Path) -> None:
     done = run(tmp_path, "import resource; resource.setrlimit(resource.RLIMIT_CORE, (0, 0))\n"
                          "when_serving(lambda *_: signal.raise_signal(signal.SIGBUS))")
     assert done.returncode == -signal.SIGBUS and "Bus error" in done.stderr

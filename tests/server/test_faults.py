@@ -29,7 +29,7 @@ Serve = Callable[..., Server]
     (msgpack.packb([7, "sql", "SELECT 1", []]) + b"\0", 7), (b"\x92\x07\xa2\xff\xff", 7),
     (b"\x93\x07\xa2kv" + b"\x91" * 10_000 + b"\0", 7), (msgpack.packb([7]), 7), (msgpack.packb([7, 7]), 7),
     (msgpack.packb({"a": 1}), None), (b"\xc1", None), (b"\x90", None)], ids=lambda value: repr(value)[:30])
-def test_a_call_that_cannot_be_read(serve: Serve, message: bytes, number: int | None) -> None:
+def test_an_unreadable_call_gets_an_error_in_its_turn(serve: Serve, message: bytes, number: int | None) -> None:
     """It is answered in its turn, and the connection keeps its transaction."""
     client = serve().client(Node)
     client.begin()
@@ -41,7 +41,7 @@ def test_a_call_that_cannot_be_read(serve: Serve, message: bytes, number: int | 
 
 
 @pytest.mark.parametrize("is_encrypted", [False, True])
-def test_a_call_that_is_too_large(serve: Serve, is_encrypted: bool) -> None:
+def test_a_call_that_is_too_large_gets_an_error_in_its_turn(serve: Serve, is_encrypted: bool) -> None:
     server = serve(body_bytes_max=1000)
     server.loop.secret = curve.new_key()
     with closing(Link(server.node, curve.public_key(server.loop.secret) if is_encrypted else None)) as link:

@@ -122,7 +122,7 @@ def end(client: Client, headers: dict[str, str], how: str) -> httpx.Response:
     return client.post(f"/transactions/{headers['phantom-transaction']}/{how}")
 
 
-def test_a_transaction_over_several_requests(client: Client) -> None:
+def test_a_transaction_spans_several_requests(client: Client) -> None:
     headers = begin(client)
     client.sql("INSERT INTO number VALUES (-1, 'new')", headers=headers)
     client.sql("PREPARE a AS SELECT count(*) FROM number WHERE n < $1", headers=headers)
@@ -135,7 +135,7 @@ def test_a_transaction_over_several_requests(client: Client) -> None:
     assert client.sql("SELECT 1", headers=headers, status=404)["code"] == "not_found"
 
 
-def test_a_conflict_and_a_failure_undo_it(client: Client) -> None:
+def test_a_conflict_or_failure_undoes_the_transaction(client: Client) -> None:
     headers = begin(client)
     client.sql("UPDATE number SET t = 'a' WHERE n = 1", headers=headers)
     client.sql("UPDATE number SET t = 'b' WHERE n = 1")
@@ -149,7 +149,7 @@ def test_a_conflict_and_a_failure_undo_it(client: Client) -> None:
     assert client.rows("SELECT t FROM number WHERE n = 1") == [["b"]]
 
 
-def test_it_serves_one_request_at_a_time_and_ends_with_its_lease(client: Client) -> None:
+def test_a_transaction_serves_one_request_at_a_time_and_ends_with_its_lease(client: Client) -> None:
     headers = begin(client, lease_s=0.5)
     client.sql("UPDATE number SET t = 'late' WHERE n = 2", headers=headers)
     slow = "SELECT count(*) FROM generate_series(1, 40000000)"
@@ -196,7 +196,7 @@ def connected(client: Client, text: bytes) -> socket.socket:
     return made
 
 
-def test_bodies_that_are_slow_cut_or_too_large() -> None:
+def test_slow_cut_and_oversized_bodies_are_refused() -> None:
     head = b"POST /sql HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n"
     with served("", body_timeout_s=0.3) as client, connected(client, head + b"{") as slow:
         assert slow.recv(1000).startswith(b"HTTP/1.1 408")

@@ -41,7 +41,7 @@ def test_an_offer_of_another_protocol_is_ignored(serve: Serve, offer: str, is_ch
             assert json.load(line.getresponse())["rows"] == [[size]]
 
 
-def test_an_offer_in_one_piece_with_its_body_and_the_next_request(serve: Serve) -> None:
+def test_an_upgrade_offer_keeps_its_body_and_the_next_request(serve: Serve) -> None:
     server = serve()
     body = b'{"sql": "SELECT 41 + 1"}'
     request = (f"POST /sql HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {server.keys['writer']}\r\nUpgrade: h2c"
@@ -137,19 +137,19 @@ CHANGE = "UPDATE item SET name = 'two'"
 
 @pytest.mark.parametrize("texts", [(CHANGE,), ("SELECT 1",), (CHANGE, "COMMIT"), ("SELECT 1; COMMIT",),
                                    (f"{CHANGE}; COMMIT; SELECT 1",), ("COMMIT; BEGIN", CHANGE)], ids=str)
-def test_a_commit_stays_one(serve: Serve, texts: tuple[str, ...]) -> None:
+def test_a_repeated_commit_is_answered_as_committed(serve: Serve, texts: tuple[str, ...]) -> None:
     assert Transaction(serve().client(Http).http, *texts).ends("commit", "commit", "rollback") == [
         "committed", "committed", "not_found"]
 
 
 @pytest.mark.parametrize("texts", [(CHANGE,), (CHANGE, "ROLLBACK"), (f"ROLLBACK; {CHANGE}",), ("SELECT 1 / 0",),
                                    ("SELECT 1 / 0", "COMMIT")], ids=str)
-def test_a_rollback_stays_one(serve: Serve, texts: tuple[str, ...]) -> None:
+def test_a_repeated_rollback_is_answered_as_rolled_back(serve: Serve, texts: tuple[str, ...]) -> None:
     assert Transaction(serve().client(Http).http, *texts).ends("rollback", "rollback", "commit") == [
         "rolled_back", "rolled_back", "not_found"]
 
 
-def test_a_failed_commit_stays_one(serve: Serve) -> None:
+def test_a_repeated_failed_commit_fails_again(serve: Serve) -> None:
     server = serve()
     client = server.client(Http).http
     late, failed = Transaction(client, CHANGE), Transaction(client, "SELECT 1 / 0")

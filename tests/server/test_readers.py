@@ -27,7 +27,7 @@ def change_all(server: Server) -> None:
 
 
 @pytest.mark.parametrize("isolation", ISOLATIONS)
-def test_whatever_its_transaction_has_tried(serve: Serve, isolation: str) -> None:
+def test_a_reader_cannot_write_or_lock_after_any_attempt(serve: Serve, isolation: str) -> None:
     server = serve()
     reader = server.client(Node, "reader")
     reader.call("begin", isolation, 7, True)
@@ -44,7 +44,7 @@ def test_whatever_its_transaction_has_tried(serve: Serve, isolation: str) -> Non
     reader.call("commit")
 
 
-def test_at_read_committed_it_still_sees_each_commit(serve: Serve) -> None:
+def test_a_reader_at_read_committed_sees_each_commit(serve: Serve) -> None:
     server = serve()
     reader = server.client(Node, "reader")
     reader.sql("BEGIN ISOLATION LEVEL READ COMMITTED; LOCK item IN ACCESS SHARE MODE")
@@ -53,7 +53,7 @@ def test_at_read_committed_it_still_sees_each_commit(serve: Serve) -> None:
     reader.sql("COMMIT")
 
 
-def test_one_that_does_not_read_holds_no_turn(serve: Serve) -> None:
+def test_a_stalled_reader_holds_no_turn(serve: Serve) -> None:
     server = serve(threads=1)
     reader = server.client(Node, "reader")
     reader.socket.sendall(frames.message(msgpack.packb([1, "sql", "SELECT repeat('x', 9000000) FROM item", []])) * 5)
@@ -62,7 +62,7 @@ def test_one_that_does_not_read_holds_no_turn(serve: Serve) -> None:
     change_all(server)
 
 
-def test_its_results_displace_no_writers(serve: Serve) -> None:
+def test_results_of_readers_displace_none_of_writers(serve: Serve) -> None:
     server = serve(results_max=4)
     text = "SELECT repeat('x', 1000) FROM generate_series(1, 1000000)"
     reader, writer = (server.client(Http, role).http for role in ("reader", "writer"))

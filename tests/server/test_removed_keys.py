@@ -100,7 +100,7 @@ def test_a_removed_key_ends_its_streams_and_pages(client: Client, folder: Path) 
 
 
 @pytest.mark.parametrize("page", [1, 2])
-def test_a_page_that_waits_for_its_turn(folder: Path, page: int) -> None:
+def test_a_removed_key_cancels_its_waiting_page(folder: Path, page: int) -> None:
     """Its result ends meanwhile. It leaves the queue, or the server would lose a turn."""
     leaver, stayer = headers(folder, "leaver"), headers(folder, "stayer")
     body = {"sql": "SELECT n FROM generate_series(1, 100) AS s(n)", "limit": 5}
@@ -147,7 +147,7 @@ def test_a_removed_key_stops_its_running_statements(client: Client, folder: Path
     assert client.rows("SELECT name FROM item WHERE id = 1", headers=headers(folder, "stayer")) == [["one"]]
 
 
-def test_who_came_without_a_key_when_there_was_none(tmp_path: Path) -> None:
+def test_a_first_key_ends_connections_that_have_none(tmp_path: Path) -> None:
     with served(keys_folder=str(tmp_path)) as client:
         with subscribed(client, {}) as socket:
             keys.add(tmp_path, "first", Role.ADMIN)

@@ -67,7 +67,7 @@ def test_the_catalog_has_columns_keys_and_references() -> None:
     (b'{"sql": "SELECT 1", "x": 1}', "application/json", 422, "invalid_request"),
     (b'{"sql": "SELECT 1"}', "text/plain", 415, "wrong_media_type"), (b"\xff", "application/json", 400, "bad_request"),
     (b'{"sql": "SELECT 1", "parameters": ' + b"[" * 100_000, "application/json", 422, "invalid_request")])
-def test_a_body_that_is_none(client: Client, body: bytes, type_: str, status: int, code: str) -> None:
+def test_a_malformed_body_is_refused(client: Client, body: bytes, type_: str, status: int, code: str) -> None:
     answer = client.post("/sql", content=body, headers={"content-type": type_})
     assert (answer.status_code, answer.json()["error"]["code"]) == (status, code)
 
@@ -96,7 +96,7 @@ def test_a_statement_stops_when_its_time_is_over_and_others_are_refused_meanwhil
         assert client.rows("SELECT 1") == [[1]]
 
 
-def test_keys_and_their_roles(tmp_path: Path) -> None:
+def test_keys_have_their_roles_and_change_without_a_restart(tmp_path: Path) -> None:
     """Also while the server runs: made, removed, wrong."""
     with served(keys_folder=str(tmp_path)) as client:
         assert client.rows("SELECT current_user") == [["local"]]
@@ -145,7 +145,7 @@ def test_metrics_are_served_without_names_of_data(client: Client) -> None:
     assert "secret-name" not in found.text
 
 
-def test_a_backup_while_the_server_runs(tmp_path: Path) -> None:
+def test_a_running_server_makes_a_backup(tmp_path: Path) -> None:
     with serving(tmp_path / "db") as (_, url), httpx.Client(base_url=url, timeout=30) as client:
         client.post("/sql", json={"sql": "CREATE TABLE item (id integer PRIMARY KEY)"})
         assert client.post("/backup", json={"path": str(tmp_path / "saved")}).status_code == 201

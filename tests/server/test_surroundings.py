@@ -82,7 +82,7 @@ def test_a_program_ends_though_pages_are_unread() -> None:
     assert done.returncode == 0 and done.stdout.startswith("/pages/"), done.stderr
 
 
-def test_addresses_as_people_type_them() -> None:
+def test_addresses_with_a_trailing_slash_are_served() -> None:
     """A slash more at the end; GraphQL's address in a browser. No redirect names a host: a proxy has another one."""
     with served("CREATE TABLE item (id integer)") as client:
         assert client.post("/sql/", json={"sql": "SELECT 1"}).json()["rows"] == [[1]]
@@ -99,7 +99,7 @@ def test_addresses_as_people_type_them() -> None:
         assert "it may have sql, parameters, limit" in answer.json()["error"]["message"]
 
 
-def test_pages_of_another_origin() -> None:
+def test_only_allowed_origins_get_cors_headers() -> None:
     with served("", allow_origin=(PAGE,)) as client:
         asked = client.options("/graphql", headers={
             "Origin": PAGE, "Access-Control-Request-Method": "POST", "Access-Control-Request-Headers": "content-type"})
@@ -112,7 +112,7 @@ def test_pages_of_another_origin() -> None:
         ServerOptions(allow_origin=PAGE)                     # type: ignore[arg-type]
 
 
-def test_requests_of_graphql_in_a_list() -> None:
+def test_a_list_of_graphql_requests_gets_a_list_of_answers() -> None:
     with served("CREATE TABLE item (id integer PRIMARY KEY); INSERT INTO item VALUES (1), (2)") as client:
         text = "query Q($id: Int!) { itemById(id: $id) { id } }"
         asked = [{"query": text, "variables": {"id": 2}}, {"query": "{ nothing }"}, {},
@@ -124,7 +124,7 @@ def test_requests_of_graphql_in_a_list() -> None:
             assert client.post("/graphql", json=refused).status_code == 400
 
 
-def test_the_log_on_a_terminal() -> None:
+def test_the_log_on_a_terminal_is_plain_text() -> None:
     facts = {"method": "POST", "route": "/sql", "status": 200, "time_ms": 0.412, "client": "::1", "caller": "web"}
     lines = [logs.PlainLines().format(logging.makeLogRecord({"levelname": level, "msg": event, "facts": found}))
              for level, event, found in (("INFO", "request", facts), ("WARNING", "connection", {"count": 3}))]
@@ -132,7 +132,7 @@ def test_the_log_on_a_terminal() -> None:
         "POST /sql 200 0.4 ms caller=web", "warning: connection count=3"]
 
 
-def test_a_log_that_nobody_reads(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unread_log_holds_up_nobody(monkeypatch: pytest.MonkeyPatch) -> None:
     """A full pipe holds up nobody; afterwards it says how much is missing."""
     reading, writing = os.pipe()
     monkeypatch.setattr(logs, "STDERR", writing)

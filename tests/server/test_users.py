@@ -178,7 +178,7 @@ def test_keys_of_a_file_change_without_a_restart(serve: Serve, tmp_path: Path) -
     assert (ask(client, old), ask(client, new)) == (401, notes(1))
 
 
-def test_keys_of_a_provider(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_keys_are_fetched_from_a_provider(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
     offered: list[dict[str, str]] = []
     fetches: list[str] = []
 

@@ -72,7 +72,7 @@ def test_a_file_is_shared_with_other_engines_of_the_program(tmp_path: Path) -> N
     engine.dispose()
 
 
-def test_sessions_as_web_applications_use_them() -> None:
+def test_many_sessions_run_side_by_side() -> None:
     """A session for each request, many at a time."""
     async def work(engine: AsyncEngine) -> None:
         sessions = async_sessionmaker(engine, expire_on_commit=False)
@@ -140,7 +140,7 @@ def test_results_are_streamed() -> None:
     with_engine(work)
 
 
-def test_reflection_and_isolation_levels() -> None:
+def test_reflection_and_isolation_levels_work() -> None:
     async def work(engine: AsyncEngine) -> None:
         async with engine.connect() as connection:
             names = await connection.run_sync(lambda sync: sa.inspect(sync).get_table_names())
@@ -154,7 +154,7 @@ def test_reflection_and_isolation_levels() -> None:
     with_engine(work)
 
 
-def test_connections_of_ones_own() -> None:
+def test_an_engine_takes_connections_from_a_creator() -> None:
     async def create() -> dbapi.Connection:
         return dbapi.connect(":memory:asyncio")
 

@@ -47,7 +47,7 @@ def count(engine: sa.Engine, table: sa.Table) -> Any:
 
 # -------------------------------------------------------------------- engines
 
-def test_options_of_the_url(tmp_path: Path) -> None:
+def test_options_of_the_url_reach_the_database(tmp_path: Path) -> None:
     engine = sa.create_engine(f"phantomdb:///{tmp_path}?durability=none&retention_s=1.5&create=true&block_bytes=8192"
                               "&partitions=2&isolation=snapshot")
     with engine.connect() as connection:
@@ -67,7 +67,7 @@ def test_wrong_urls_are_refused(url: str) -> None:
         sa.create_engine(url).connect()
 
 
-def test_a_database_that_is_open(tmp_path: Path) -> None:
+def test_an_engine_leaves_a_given_database_open(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path, durability="none") as db:
         engine = sa.create_engine("phantomdb://", connect_args={"database": db})
         with engine.connect() as connection:
@@ -107,7 +107,7 @@ def test_a_database_in_memory_is_shared_by_the_connections_of_an_engine(tmp_path
     assert not list(tmp_path.iterdir())
 
 
-def test_an_engine_that_was_made_for_sqlite() -> None:
+def test_options_for_sqlite_are_accepted() -> None:
     engine = sa.create_engine("phantomdb:///:memory:", connect_args={"check_same_thread": False},
                               poolclass=sa.pool.StaticPool)
     with engine.connect() as connection:
@@ -157,7 +157,7 @@ class Answer(sa.sql.functions.FunctionElement[int]):
 
 # -------------------------------------------------------------------- statements
 
-def test_insert_select_update_delete(engine: sa.Engine, item: sa.Table) -> None:
+def test_insert_select_update_and_delete_work(engine: sa.Engine, item: sa.Table) -> None:
     with engine.begin() as connection:
         inserted = connection.execute(item.insert().values(name="a", price=Decimal("1.50")))
         assert inserted.inserted_primary_key == (1,)
@@ -189,7 +189,7 @@ def test_on_conflict_skips_or_updates(engine: sa.Engine, item: sa.Table) -> None
         assert connection.execute(sa.select(item.c.name, item.c.price).order_by("name")).all() == [("a", 7), ("b", 8)]
 
 
-def test_joins_groups_windows_and_common_tables(engine: sa.Engine, item: sa.Table) -> None:
+def test_joins_groups_windows_and_common_tables_work(engine: sa.Engine, item: sa.Table) -> None:
     with engine.begin() as connection:
         connection.execute(item.insert(), [{"name": name, "price": 1 + 3 * (name == "c")} for name in "abc"])
         cheap = sa.select(item.c.price, sa.func.count().label("n")).group_by(item.c.price).cte("cheap")
@@ -287,7 +287,7 @@ def test_a_read_only_connection_refuses_writes(engine: sa.Engine, item: sa.Table
         connection.execute(item.insert().values(name="a"))
 
 
-def test_no_two_phase_commit(engine: sa.Engine) -> None:
+def test_two_phase_commit_is_refused(engine: sa.Engine) -> None:
     with engine.connect() as connection, pytest.raises(NotImplementedError):
         connection.begin_twophase()
 
@@ -341,7 +341,7 @@ def test_a_month_of_an_interval_is_read_as_thirty_days(engine: sa.Engine) -> Non
         assert connection.exec_driver_sql("SELECT INTERVAL '1 month'").scalar() == datetime.timedelta(days=30)
 
 
-def test_values_of_columns_without_a_known_type(engine: sa.Engine) -> None:
+def test_untyped_columns_give_the_values_of_postgresqls_drivers(engine: sa.Engine) -> None:
     """As drivers of PostgreSQL give them."""
     hour = datetime.timedelta(hours=1)
     with engine.connect() as connection:
@@ -373,7 +373,7 @@ def test_json_null_is_none(engine: sa.Engine) -> None:
         assert connection.scalar(sa.select(sa.func.count()).where(table.c.x.is_(sa.null()))) == 1
 
 
-def test_a_serializer_of_ones_own(tmp_path: Path) -> None:
+def test_a_custom_json_serializer_is_used(tmp_path: Path) -> None:
     engine = sa.create_engine(f"phantomdb:///{tmp_path}?durability=none", json_serializer=lambda _value: '"same"')
     with engine.connect() as connection:
         assert connection.scalar(sa.select(sa.cast({"a": 1}, sa.JSON))) == "same"

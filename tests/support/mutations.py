@@ -31,7 +31,7 @@ MUTATIONS = {
     # ingest
     "an ingest does not flush earlier commits": Mutation(
         "core/storage/ingest.py", "installing = False", "installing, background.flush = False, lambda: None",
-        "tests/core/storage/test_ingest.py::test_newer_than_all_before_and_older_than_all_after"),
+        "tests/core/storage/test_ingest.py::test_an_ingest_is_ordered_between_the_commits_around_it"),
     "ingested pairs get no timestamp": Mutation(
         "core/storage/ingest.py", "base_ts=timestamp", "base_ts=0",
         "tests/core/storage/test_ingest.py::test_history_tells_one_moment"),
@@ -151,10 +151,10 @@ MUTATIONS = {
         "tests/core/tables/test_upkeep.py::test_a_row_that_is_alive_is_never_removed"),
     "changes are decoded by the first catalog": Mutation(
         "core/tables/changes.py", "self._catalog_keys.get(VERSION_KEY) != self._version", "False",
-        "tests/core/tables/test_change_feed.py::test_definitions_of_their_moment"),
+        "tests/core/tables/test_change_feed.py::test_changes_are_decoded_by_the_definitions_of_their_moment"),
     "a change has no old row": Mutation(
         "core/tables/changes.py", "before.get(key) if old_rows is None", "None if old_rows is None",
-        "tests/core/tables/test_change_feed.py::test_rows_that_come_change_and_go"),
+        "tests/core/tables/test_change_feed.py::test_a_change_has_its_old_and_new_row"),
     # queries
     "FOR UPDATE is not validated": Mutation(
         "core/query/changes/locking.py", "self._rows.keep_same(self._rows.space, key)", "pass",

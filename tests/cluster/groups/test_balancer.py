@@ -195,14 +195,14 @@ def simulate(seed: int) -> Counter[str]:
     return world.reasons
 
 
-def test_it_comes_to_rest_and_takes_no_majority() -> None:
+def test_the_balancer_converges_and_keeps_every_majority() -> None:
     reasons = sum(map(simulate, range(8)), Counter())
     assert {*reasons} == {"given_up", "dead", "drain", "split", "zones", "bytes", "leaders"}
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("first", range(8, 208, 50))
-def test_the_same_for_many_seeds(first: int) -> None:
+def test_the_balancer_converges_for_many_seeds(first: int) -> None:
     for seed in range(first, first + 50):
         simulate(seed)
 

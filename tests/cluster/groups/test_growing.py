@@ -154,7 +154,8 @@ def processes(tmp_path: Path) -> Iterator[Processes]:
 
 
 @pytest.mark.parametrize(("seed", "is_thorough"), [(0, False), (1, True)])
-def test_three_five_three_nodes(processes: Processes, tmp_path: Path, seed: int, is_thorough: bool) -> None:
+def test_a_cluster_grows_to_five_and_shrinks_to_three_under_kills(processes: Processes, tmp_path: Path, seed: int,
+                                                                  is_thorough: bool) -> None:
     with phantomdb.connect(processes.url) as db:
         db.sql("CREATE TABLE first (id int PRIMARY KEY)")
         since = db.timestamp

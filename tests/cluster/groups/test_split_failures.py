@@ -33,7 +33,7 @@ def splitting() -> Iterator[tuple[Script, Splits]]:
             splits.unaware.clear()
 
 
-def test_it_waits_for_a_prepared_transaction_and_lets_others_pass_meanwhile() -> None:
+def test_a_split_waits_for_a_prepared_transaction_and_lets_others_pass() -> None:
     with splitting() as (scene, splits):
         scene.hold("commit")
         record = scene.start_change([], [U1, B1, B2])
@@ -48,7 +48,7 @@ def test_it_waits_for_a_prepared_transaction_and_lets_others_pass_meanwhile() ->
         assert scene.look(U1, B1) == [record.number] * 2 and UPPER in scene.places and not was_split
 
 
-def test_it_waits_for_claims() -> None:
+def test_a_split_waits_for_claims() -> None:
     with splitting() as (scene, splits):
         record, go_on = scene.paused([U1], [U1], isolation="read committed")
         splits.wish(A)
@@ -60,7 +60,7 @@ def test_it_waits_for_claims() -> None:
         assert scene.look(U1) == [record.number] and UPPER in scene.places
 
 
-def test_it_finds_its_moment_in_a_group_that_always_has_claims() -> None:
+def test_a_split_succeeds_in_a_group_that_always_has_claims() -> None:
     with splitting() as (scene, splits):
         _, go_on = scene.paused([], [A1], isolation="read committed")
         splits.wish(A)
@@ -129,7 +129,7 @@ def test_an_anchor_with_an_old_map_keeps_the_outcome_that_the_new_group_needs() 
 
 @pytest.mark.parametrize(("mutant", "case"), [
     (Mutant(Participant, "_keep", "if_unclaimed and", "False and", "atomic|reads|replicas|liveness"),
-     test_it_waits_for_a_prepared_transaction_and_lets_others_pass_meanwhile),
+     test_a_split_waits_for_a_prepared_transaction_and_lets_others_pass),
     (Mutant(Participant, "__init__", "None if group == ROOT else", "None if True else", "reads|replicas|timestamps"),
      partial(test_a_node_with_an_old_map_is_refused_by_each_leader, 3)),
     (Mutant(Serving, "_prepared", "asked.count > participant.tree_count", "False", "atomic"),

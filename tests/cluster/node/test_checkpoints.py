@@ -122,7 +122,7 @@ def test_others_are_not_listened_to() -> None:
 
 
 @pytest.mark.parametrize("name", ["", "../up", "a/b", ".hidden", "a\\b", "x" * 300])
-def test_names_of_files_are_never_paths(name: str) -> None:
+def test_file_names_that_are_paths_are_refused(name: str) -> None:
     members = Section(1, 1, Members((1,), newest_id=1), 9)
     with pytest.raises(msgspec.ValidationError):
         checkpoints.decode(checkpoints.encode(Description(1, 2, Checkpoint("k", members, (File(name, 1),)))))

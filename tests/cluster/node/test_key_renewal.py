@@ -62,7 +62,7 @@ class Renewing(Group):
                     self.renewals[message.to].step(message)
 
 
-def test_it_waits_for_a_node_that_is_down_or_cannot_store_them() -> None:
+def test_renewal_waits_for_a_node_that_is_down_or_cannot_store_keys() -> None:
     group = Renewing()
     group.campaign(1)
     assert group.renewals[1].renew(0) == (1, False, [2, 3])
@@ -193,6 +193,6 @@ def test_a_node_that_was_down_gets_them_though_the_command_has_ended(cluster: En
     cluster.wait(3)
 
 
-def test_a_cluster_on_one_machine_has_none(nodes: list[Nearby]) -> None:
+def test_renewal_is_refused_in_a_cluster_without_keys(nodes: list[Nearby]) -> None:
     with pytest.raises(phantomdb.PhantomError, match="no keys"):
         ask(nodes_at(nodes[0].address), "renew", 0)

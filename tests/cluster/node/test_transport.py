@@ -71,7 +71,7 @@ def test_entries_of_any_size_arrive_in_order(make: Make) -> None:
     assert passes(make(), make(), messages, 20) == messages
 
 
-def test_checkpoints_travel_beside_them(make: Make) -> None:
+def test_checkpoint_pieces_arrive_beside_other_messages(make: Make) -> None:
     source, target = make(), make()
     assert passes(source, target, [Heartbeat(1, 2, 3, 4, 5)], 20)
     piece = Piece(1, 2, "key", 0, 0, b"x" * (1 << 20), 7)
@@ -83,7 +83,7 @@ def test_checkpoints_travel_beside_them(make: Make) -> None:
     assert arrived[0] == piece
 
 
-def test_who_is_not_there_is_named(make: Make) -> None:
+def test_an_unreachable_replica_is_named(make: Make) -> None:
     transport, gone = make(), make()
     transport.connect(2, gone.address)
     gone.close()
@@ -114,7 +114,7 @@ def test_what_is_no_message_of_this_cluster_is_refused(make: Make) -> None:
     assert passes(make(), target, [message], 20) == [message], "others are served as before"
 
 
-def test_with_the_clusters_keys(make: Make) -> None:
+def test_only_holders_of_the_clusters_keys_are_let_in(make: Make) -> None:
     keys, message = new_keys(), Heartbeat(1, 2, 3, 4, 5)
     target = make(keys=keys)
     assert passes(make(keys=keys), target, [message], 20) == [message]
@@ -127,14 +127,14 @@ def test_with_the_clusters_keys(make: Make) -> None:
 
 
 @pytest.mark.parametrize("address", ["0.0.0.0:1", "*:1", "192.0.2.1:1", "node.invalid:1", "[::]:1"])
-def test_without_keys_only_this_machine(make: Make, address: str) -> None:
+def test_without_keys_other_machines_are_refused(make: Make, address: str) -> None:
     with pytest.raises(ValueError, match="keys"):
         Transport(CLUSTER, address)
     with pytest.raises(ValueError, match="keys"):
         make().connect(2, address)
 
 
-def test_a_port_that_is_taken(make: Make) -> None:
+def test_a_port_in_use_is_an_error(make: Make) -> None:
     with pytest.raises(zmq.ZMQError, match="in use"):
         Transport(CLUSTER, make().address)
 

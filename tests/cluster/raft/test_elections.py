@@ -19,7 +19,7 @@ def test_a_replica_starts_as_a_follower() -> None:
 
 
 @pytest.mark.parametrize("count", [1, 2, 3, 4, 5, 7])
-def test_election_in_one_round(count: int) -> None:
+def test_a_leader_is_elected_in_one_round(count: int) -> None:
     group = Group(count)
     assert group.campaign(1)
     assert group.leaders() == [1] and {raft.term for raft in group.rafts.values()} == {1}
@@ -91,7 +91,7 @@ def test_timeouts_differ_between_replicas_and_attempts() -> None:
 
 
 @pytest.mark.parametrize("times", [(0.1, 0.1, 0.2), (0.1, 0.6, 0.6), (0, 0.6, 1.2), (0.1, 1.2, 0.6)])
-def test_times_that_cannot_work(times: tuple[float, float, float]) -> None:
+def test_impossible_timeouts_are_refused(times: tuple[float, float, float]) -> None:
     with pytest.raises(ValueError):
         Settings(*times)
 
@@ -242,7 +242,7 @@ def test_a_leader_whose_disk_hangs_gives_way() -> None:
     assert group.leaders() == [2]
 
 
-def test_who_is_held_up_is_waited_for() -> None:
+def test_a_delayed_leader_is_waited_for() -> None:
     """The leader's process is there, but says nothing: a long query has the GIL."""
     group = Group(held_up_s=5.0)
     group.campaign(1)
@@ -261,7 +261,7 @@ def test_who_is_held_up_is_waited_for() -> None:
     assert group.turn(2).messages, "after five seconds nobody waits any more"
 
 
-def test_who_is_gone_is_followed_by_one_after_the_other() -> None:
+def test_followers_of_a_dead_leader_campaign_one_after_the_other() -> None:
     group = Group(held_up_s=5.0)
     group.campaign(1)
     group.beat()
@@ -330,7 +330,7 @@ def test_a_transfer_makes_the_target_leader_and_keeps_the_log() -> None:
     assert group.leaders() == [2] and group.data(2, committed=True) == [b"a"]
 
 
-def test_transfer_to_whoever_has_most() -> None:
+def test_a_transfer_chooses_the_follower_with_the_longest_log() -> None:
     group = Group(5)
     group.campaign(1)
     group.isolate(4)
@@ -377,7 +377,7 @@ def test_a_transfer_that_takes_too_long_is_given_up() -> None:
     assert group.leaders() == [2]
 
 
-def test_nobody_waits_for_an_heir_that_is_dead() -> None:
+def test_a_transfer_to_a_dead_follower_is_refused() -> None:
     group = Group()
     group.campaign(1)
     group.isolate(3)
@@ -389,7 +389,7 @@ def test_nobody_waits_for_an_heir_that_is_dead() -> None:
 
 
 @pytest.mark.parametrize("transferee", [1, 9])
-def test_transfer_only_to_another_voter(transferee: int) -> None:
+def test_a_transfer_to_anyone_but_another_voter_is_refused(transferee: int) -> None:
     group = Group()
     group.campaign(1)
     with pytest.raises(ChangeRefused):
@@ -445,7 +445,7 @@ def test_a_replica_of_an_older_term_may_win() -> None:
     assert group.campaign(3, [2, 3]) and group[3].term == 8
 
 
-def test_an_heir_that_is_removed_inherits_nothing() -> None:
+def test_removing_the_transferee_ends_the_transfer() -> None:
     group = Group()
     group.campaign(1)
     group.isolate(3)

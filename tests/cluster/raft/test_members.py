@@ -43,7 +43,7 @@ def test_the_agreed_index_is_held_by_a_majority(voters: tuple[int, ...], outgoin
     assert members.has_majority({replica for replica, value in values.items() if value >= agreed})
 
 
-def test_nobody_is_no_majority() -> None:
+def test_an_empty_group_has_no_majority() -> None:
     assert not Members().has_majority({1, 2, 3})
 
 
@@ -145,7 +145,7 @@ def test_a_change_that_was_not_committed_is_taken_back() -> None:
     assert group[1].members == group[2].members == before
 
 
-def test_one_change_at_a_time() -> None:
+def test_a_second_change_of_members_is_refused_during_the_first() -> None:
     group = led_by_1(3)
     group.isolate(1)
     group[1].change((1, 2, 3), (4,), group.now)
@@ -166,7 +166,8 @@ def test_a_new_leader_commits_before_it_changes_members() -> None:
     ((1, 2, 3, 4), (), "as a learner"),
     ((1, 2, 3), (3,), "does not vote"),
 ])
-def test_changes_that_make_no_sense(voters: tuple[int, ...], learners: tuple[int, ...], why: str) -> None:
+def test_impossible_changes_of_members_are_refused(voters: tuple[int, ...], learners: tuple[int, ...],
+                                                   why: str) -> None:
     group = led_by_1(3)
     with pytest.raises(ChangeRefused, match=why):
         group[1].change(voters, learners, group.now)

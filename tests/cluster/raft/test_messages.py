@@ -47,7 +47,7 @@ def make_index(*sections: tuple[int, int, int]) -> TermIndex:
     return TermIndex([Section(index, term, MEMBERS, last) for index, term, last in sections])
 
 
-def test_a_trail_knows_every_term() -> None:
+def test_the_term_index_knows_the_term_of_every_entry() -> None:
     term_index = make_index((0, 0, 0), (3, 1, 9), (11, 1, 20), (25, 4, 25))
     assert [term_index.has(*entry) for entry in ((0, 0), (9, 1), (20, 1), (25, 4))] == [True] * 4
     assert not any(term_index.has(*entry) for entry in ((10, 1), (20, 4), (25, 1), (26, 4), (3, 0)))
@@ -56,7 +56,7 @@ def test_a_trail_knows_every_term() -> None:
 
 
 @pytest.mark.parametrize("seed", range(300))
-def test_two_logs_share_what_they_share(seed: int) -> None:
+def test_the_term_index_finds_the_last_entry_that_two_logs_share(seed: int) -> None:
     """Against a comparison entry by entry. Leaders write logs as Raft does: each goes on from some log of before."""
     random = Random(seed)
     logs: list[list[tuple[int, int]]] = [[(0, 0)]]           # (index, term)

@@ -33,7 +33,7 @@ def tell(group: Group) -> None:
     group.isolate(1)
 
 
-def test_it_is_sent_what_it_lacks_though_nothing_new_is_written() -> None:
+def test_a_restored_follower_catches_up_without_new_writes() -> None:
     group = put_back()
     group.beat()
     group.beat()
@@ -41,7 +41,7 @@ def test_it_is_sent_what_it_lacks_though_nothing_new_is_written() -> None:
     assert not group[2].is_recovering and not group[1].leading.peers[2].is_recovering
 
 
-def test_the_leader_does_not_count_on_it_meanwhile() -> None:
+def test_the_leader_does_not_count_a_recovering_follower() -> None:
     group = put_back()
     group.logs[2].is_full = True
     group.beat()
@@ -52,7 +52,7 @@ def test_the_leader_does_not_count_on_it_meanwhile() -> None:
     assert not peer.is_recovering and peer.match == group.logs[1].last
 
 
-def test_it_gets_a_checkpoint_if_the_log_is_gone() -> None:
+def test_a_restored_follower_gets_a_checkpoint_if_the_log_is_gone() -> None:
     group = put_back()
     group.logs[1].drop(group[1].committed, b"")
     group.beat()
@@ -60,7 +60,7 @@ def test_it_gets_a_checkpoint_if_the_log_is_gone() -> None:
 
 
 @pytest.mark.parametrize("crashes", [False, True])
-def test_it_elects_nobody_who_lacks_what_it_had_acknowledged(crashes: bool) -> None:
+def test_a_restored_follower_elects_nobody_who_lacks_its_acknowledged_entries(crashes: bool) -> None:
     group = put_back()
     tell(group)
     if crashes:
@@ -72,7 +72,7 @@ def test_it_elects_nobody_who_lacks_what_it_had_acknowledged(crashes: bool) -> N
     assert group.data(2) == [b"a", b"b"] and not group[2].is_recovering
 
 
-def test_it_does_not_vote_again_in_a_term_in_which_it_may_have() -> None:
+def test_a_restored_follower_does_not_vote_twice_in_a_term() -> None:
     group = put_back()
     tell(group)
     group.restart(2)
@@ -81,7 +81,7 @@ def test_it_does_not_vote_again_in_a_term_in_which_it_may_have() -> None:
     assert group.turn(2).messages == [VoteReply(2, 3, 1, False)]
 
 
-def test_late_news_of_it_changes_nothing() -> None:
+def test_a_late_report_of_recovery_changes_nothing() -> None:
     group = put_back()
     group.beat()
     news = next(message for message in group.passed if isinstance(message, HeartbeatReply) and message.went_back)
@@ -89,7 +89,7 @@ def test_late_news_of_it_changes_nothing() -> None:
     assert group[1].leading.peers[2].match == group.logs[1].last
 
 
-def test_an_ordinary_restart_is_not_taken_for_it() -> None:
+def test_an_ordinary_restart_is_not_taken_for_a_restore() -> None:
     group = Group()
     group.campaign(1)
     group.commit(1, b"a")

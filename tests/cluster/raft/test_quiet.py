@@ -30,12 +30,12 @@ def group() -> Group:
     return made
 
 
-def test_it_stays_leader_with_a_heartbeat_every_two_seconds(group: Group) -> None:
+def test_an_idle_leader_stays_with_a_heartbeat_every_two_seconds(group: Group) -> None:
     assert idle(group, 60) == 30
     assert group.leaders() == [1] and group[1].term == 1
 
 
-def test_its_lease_lapses_and_a_read_waits_for_a_round(group: Group) -> None:
+def test_an_idle_leaders_lease_lapses_and_a_read_waits_for_a_round(group: Group) -> None:
     while group[1].lease_until > group.now:
         idle(group, 0.05)
     group.isolate(1)
@@ -57,7 +57,7 @@ def test_work_makes_an_idle_leader_send_heartbeats_again(group: Group, event: Ca
     assert idle(group, 10) == 5
 
 
-def test_a_follower_that_has_lost_it_alone_disturbs_nobody(group: Group) -> None:
+def test_one_follower_that_has_lost_an_idle_leader_disturbs_nobody(group: Group) -> None:
     while group.now % 2 < 1:
         idle(group, 0.05)
     group.cut = {(1, 3), (3, 1)}
@@ -67,7 +67,7 @@ def test_a_follower_that_has_lost_it_alone_disturbs_nobody(group: Group) -> None
     assert group.leaders() == [1] and group[2].term == 1
 
 
-def test_when_both_have_lost_it_one_of_them_leads_within_a_second(group: Group) -> None:
+def test_followers_that_have_both_lost_an_idle_leader_elect_one_within_a_second(group: Group) -> None:
     del group.rafts[1]
     for replica in (2, 3):
         group[replica].lost(1, group.now)
@@ -75,7 +75,7 @@ def test_when_both_have_lost_it_one_of_them_leads_within_a_second(group: Group) 
     assert group.leaders() == [2]
 
 
-def test_one_that_hangs_while_connected_is_replaced(group: Group) -> None:
+def test_an_idle_leader_that_hangs_while_connected_is_replaced(group: Group) -> None:
     del group.rafts[1]
     idle(group, 7)
     assert len(group.leaders()) == 1

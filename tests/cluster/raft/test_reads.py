@@ -74,7 +74,7 @@ def test_a_lease_counts_from_when_the_heartbeat_was_sent() -> None:
     assert group[1].leading.rounds.lease_until == pytest.approx(sent + 0.45)
 
 
-def test_who_hands_over_has_no_lease_any_more() -> None:
+def test_a_leader_that_hands_over_gives_up_its_lease() -> None:
     group = led_by_1()
     group.beat()
     assert group[1].lease_until > group.now

@@ -44,7 +44,7 @@ def test_commits_of_a_turn_share_a_message() -> None:
 
 @pytest.mark.parametrize(("count", "reached", "is_committed"), [
     (1, [1], True), (3, [1], False), (3, [1, 3], True), (4, [1, 3], False), (5, [1, 2, 5], True)])
-def test_committed_is_what_a_majority_has(count: int, reached: list[int], is_committed: bool) -> None:
+def test_an_entry_is_committed_once_a_majority_has_it(count: int, reached: list[int], is_committed: bool) -> None:
     group = led_by_1(count)
     group.commit(1, b"a")
     group.exchange(reached)
@@ -294,7 +294,7 @@ def test_a_full_leader_refuses_commits_and_stays_whole() -> None:
 
 # ---- followers that lag behind the log's beginning -----------------------------------------------
 
-def test_who_needs_earlier_entries_fetches_a_checkpoint() -> None:
+def test_a_follower_behind_the_log_fetches_a_checkpoint() -> None:
     group = led_by_1()
     group.isolate(3)
     group.commit(1, b"a", b"b")

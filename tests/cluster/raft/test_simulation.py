@@ -16,12 +16,12 @@ def test_simulated_faults_break_no_invariant(first: int) -> None:
 
 
 @pytest.mark.parametrize(("seed", "seconds"), FAILED_ONCE)
-def test_seeds_that_failed_once(seed: int, seconds: float) -> None:
+def test_seeds_that_once_failed_break_no_invariant(seed: int, seconds: float) -> None:
     Simulation(seed).run(seconds)
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_one_seed_is_one_run(seed: int) -> None:
+def test_a_seed_gives_the_same_run_each_time(seed: int) -> None:
     assert Simulation(seed).run() == Simulation(seed).run()
 
 

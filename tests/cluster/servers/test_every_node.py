@@ -53,7 +53,7 @@ def rows(client: httpx.Client, sql: str, **headers: str) -> Any:
     return answer.json()["rows"]
 
 
-def test_sql_documents_graphql_and_files(follower: httpx.Client) -> None:
+def test_a_follower_serves_sql_documents_graphql_and_the_console(follower: httpx.Client) -> None:
     assert rows(follower, "SELECT name FROM item WHERE id = 1") == [["cup"]]
     answer = follower.post("/sql", json={"sql": "SELEC"})
     assert (answer.status_code, answer.json()["error"]["code"]) == (400, "syntax_error"), "errors, too"
@@ -68,7 +68,7 @@ def test_sql_documents_graphql_and_files(follower: httpx.Client) -> None:
     assert follower.get("/").status_code == follower.get("/console/main.js").status_code == 200
 
 
-def test_reads_of_the_node_itself(follower: httpx.Client) -> None:
+def test_a_node_reads_locally_only_where_that_is_allowed(follower: httpx.Client) -> None:
     near = {"phantom-read": "nearest"}
     rows(follower, "INSERT INTO item VALUES (9, 'can') RETURNING id")
     assert rows(follower, "SELECT name FROM item WHERE id = 9", **near) == [["can"]], "all that was committed before"
@@ -76,7 +76,7 @@ def test_reads_of_the_node_itself(follower: httpx.Client) -> None:
     assert (answer.status_code, answer.json()["error"]["code"]) == (503, "not_leader"), "it is not asked to write"
 
 
-def test_a_transaction_of_several_requests(follower: httpx.Client) -> None:
+def test_a_transaction_of_several_requests_works_through_a_follower(follower: httpx.Client) -> None:
     token = follower.post("/transactions", json={}).json()["transaction"]
     rows(follower, "INSERT INTO item VALUES (2, 'pot') RETURNING id", **{"phantom-transaction": token})
     assert rows(follower, "SELECT id FROM item WHERE id = 2") == []
@@ -109,7 +109,7 @@ def test_each_node_takes_writes_of_mongodb_clients(servers: list[Server]) -> Non
             assert client.shop.item.count_documents({"server": server.address}) == 1
 
 
-def test_a_backup_by_a_node_that_follows(servers: list[Server], follower: httpx.Client, tmp_path: Path) -> None:
+def test_a_follower_makes_a_backup(servers: list[Server], follower: httpx.Client, tmp_path: Path) -> None:
     rows(follower, "INSERT INTO item VALUES (7, 'jug') RETURNING id")
     done = CliRunner().invoke(app, ["backup", servers[0].url, str(tmp_path / "one")])
     assert done.exit_code == 0, done.output
@@ -122,7 +122,7 @@ def test_a_backup_by_a_node_that_follows(servers: list[Server], follower: httpx.
             assert copy.sql("SELECT name FROM item WHERE id = 7").fetchall() == [("jug",)]
 
 
-def test_the_leader_changes_between_two_requests(servers: list[Server], follower: httpx.Client) -> None:
+def test_requests_continue_after_the_leader_changes(servers: list[Server], follower: httpx.Client) -> None:
     for _ in range(3):
         leader = status(servers[0])["leader"]
         assert rows(follower, "SELECT id FROM item WHERE id = 1") == [[1]]

@@ -42,7 +42,7 @@ def test_a_large_load_arrives_everywhere(db: Any) -> None:
     assert second.sql("SELECT count(*) FROM item").fetchall() == [(2 * ROWS,)]
 
 
-def test_one_that_fails_leaves_nothing(db: Any) -> None:
+def test_a_failed_large_load_leaves_nothing(db: Any) -> None:
     with pytest.raises(UniqueViolation, match=f"row {ROWS + 1}"):
         db.load("item", table([*range(ROWS), 7]))
     assert db.sql("SELECT count(*) FROM item").fetchall() == [(0,)]

@@ -41,7 +41,7 @@ def test_a_client_of_one_follower_is_served_by_the_leader(nodes: list[Nearby]) -
         assert item.find_one() is None
 
 
-def test_what_is_open_when_the_leader_changes(nodes: list[Nearby]) -> None:
+def test_a_new_leader_ends_cursors_and_repeats_transactions(nodes: list[Nearby]) -> None:
     with phantomdb.MongoClient(url_of(nodes)) as client, client.start_session() as session:
         item, runs = client.shop.item, []
         item.insert_many([{"_id": number, "n": 0} for number in range(300)])

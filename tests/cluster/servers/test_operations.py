@@ -92,7 +92,7 @@ def writing(nodes: list[Nearby]) -> Iterator[list[int]]:
             thread.join()
 
 
-def test_commits_wait_for_who_leads_next(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_commits_wait_for_the_next_leader(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
     """Else the transferee would lack the newest, and nobody would vote for it."""
     node = nodes[0].home.member.node
     node.raft.settings = structs.replace(node.raft.settings, election_min_s=60, election_max_s=90)
@@ -117,7 +117,7 @@ def test_commits_wait_for_who_leads_next(nodes: list[Nearby], monkeypatch: pytes
     assert len(ends) == 2 and ends[0] == ends[1]
 
 
-def test_an_heir_that_has_not_heard_of_it_is_told_again(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_lost_transfer_message_is_sent_again(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
     leader: Any = nodes[0].home.member
     send, lost = leader.node.transport.send, []
 
@@ -132,7 +132,7 @@ def test_an_heir_that_has_not_heard_of_it_is_told_again(nodes: list[Nearby], mon
     assert lost
 
 
-def test_who_asks_a_node_may_wait_for_long(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_slow_comparison_does_not_time_out_its_caller(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
     """A comparison of much data takes its time, and no hello comes before it."""
     monkeypatch.setattr(server_state, "STRANGER_S", 0.5)
     monkeypatch.setattr(members, "digest", lambda *_: time.sleep(1.5) or "the same")
@@ -173,7 +173,7 @@ def test_a_leader_without_room_lets_another_one_lead(nodes: list[Nearby], tmp_pa
     assert status(nodes[1])["leader"] == 3, "nobody is better"
 
 
-def test_a_leader_of_the_future_lets_another_one_lead(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_leader_whose_clock_is_ahead_hands_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     conditions = Conditions(1, str(tmp_path), tmp_path, 1 << 20)
     monkeypatch.setattr(condition, "free_bytes", lambda _directory: 1 << 30)
     for clocks, transferee in (((0, 0), 0), ((-3600, -3600), 2), ((-3600, 0), 0), ((3600, 3600), 0), ((-9, -1), 0),
@@ -236,7 +236,7 @@ def test_real_damage_names_the_file_and_the_way_out(nodes: list[Nearby], tmp_pat
         Nearby(tmp_path / "3")
 
 
-def test_ready_and_alive_are_two_things(nodes: list[Nearby]) -> None:
+def test_a_node_without_a_majority_is_alive_but_not_ready(nodes: list[Nearby]) -> None:
     """A node without a majority is alive, so nobody kills it, and gets no requests."""
     async def ask() -> list[int]:
         transport = httpx.ASGITransport(application(nodes[2].home.database, home=nodes[2].home))

@@ -14,7 +14,7 @@ from phantomdb.core.errors import DatabaseLocked, InvalidArgument, NewerFormat
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 
 
-def test_one_that_is_left_goes_on_alone(nodes: list[Nearby], tmp_path: Path) -> None:
+def test_a_last_survivor_continues_alone(nodes: list[Nearby], tmp_path: Path) -> None:
     with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db:
         db.kv.put(b"a", b"1")
         eventually(lambda: nodes[1].home.database.kv.get(b"a"))

@@ -96,7 +96,7 @@ def test_clients_go_on_when_the_leader_is_killed(servers: list[Server]) -> None:
     assert others == [first, first]
 
 
-def test_nodes_come_and_go(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_nodes_join_hand_over_and_leave_by_commands(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     started = [Server(tmp_path / "1")]
     first = started[0]
 

@@ -52,7 +52,7 @@ def test_a_session_learns_what_it_has_lost(nodes: list[Nearby], db: Any, text: s
     assert db.sql("SELECT pg_try_advisory_lock(7)").fetchone() == (True,)
 
 
-def test_a_follower_sends_who_wants_a_lock_to_the_leader(nodes: list[Nearby], db: Any) -> None:
+def test_a_follower_sends_a_request_for_a_lock_to_the_leader(nodes: list[Nearby], db: Any) -> None:
     db.sql("SELECT pg_advisory_lock(7)")
     with phantomdb.connect(f"phantomdb://{nodes[1].address}?read=nearest") as near:
         assert near.sql("SELECT pg_try_advisory_lock(7)").fetchone() == (False,)

@@ -12,7 +12,7 @@ def have(nodes: list[Nearby], **options: object) -> bool:
     return all(getattr(node.home.database.options, name) == value for node in nodes for name, value in options.items())
 
 
-def test_all_nodes_have_what_one_has_named(tmp_path: Path) -> None:
+def test_an_option_named_at_one_node_holds_on_all(tmp_path: Path) -> None:
     phantomdb.open(tmp_path / "a", retention_s=86400).close()
     with ExitStack() as stack:
         nodes = [stack.enter_context(closing(Nearby(tmp_path / "a")))]

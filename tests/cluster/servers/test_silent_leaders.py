@@ -43,7 +43,7 @@ def transfer(nodes: list[Nearby]) -> None:
     eventually(has_moved)
 
 
-def test_all_go_on_at_the_next_leader(nodes: list[Nearby], relay: Relay) -> None:
+def test_waiting_calls_continue_at_the_next_leader(nodes: list[Nearby], relay: Relay) -> None:
     loop = asyncio.new_event_loop()
     with (phantomdb.connect(relay.url) as db, closing(dbapi.connect(relay.url, autocommit=True)) as connection,
           closing(loop), ThreadPoolExecutor(8) as threads):

@@ -46,7 +46,7 @@ def test_a_follower_applies_the_same_rules(servers: list[Server]) -> None:
             401, 401, 403, 403]
 
 
-def test_a_subscription_through_a_follower(servers: list[Server]) -> None:
+def test_a_subscription_through_a_follower_obeys_policies(servers: list[Server]) -> None:
     with connect(servers[1].http.replace("http", "ws") + "/graphql", subprotocols=[Subprotocol("graphql-transport-ws")]
                  ) as socket, phantomdb.connect(servers[0].url) as db:
         socket.send(json.dumps({"type": "connection_init", "payload": bearer(token("c"))}))

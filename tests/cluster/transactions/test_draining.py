@@ -23,7 +23,7 @@ def has_left(scene: Script, group: int) -> bool:
     return scene.leader_of(group) is scene.machines[3]
 
 
-def test_it_waits_for_claims_and_lets_others_pass_meanwhile() -> None:
+def test_draining_waits_for_claims_and_lets_others_pass() -> None:
     with script() as scene:
         record, go_on = scene.paused([A1], [A1], isolation="read committed")
         leave(scene, A)
@@ -35,7 +35,7 @@ def test_it_waits_for_claims_and_lets_others_pass_meanwhile() -> None:
         scene.until(lambda: has_left(scene, A), 2)
 
 
-def test_it_does_not_wait_for_ever() -> None:
+def test_draining_aborts_a_transaction_that_takes_too_long() -> None:
     with script() as scene:
         record, go_on = scene.paused([A1], [A1], isolation="read committed")
         leave(scene, A)
@@ -44,7 +44,7 @@ def test_it_does_not_wait_for_ever() -> None:
         assert scene.end_of(record) == "aborted"
 
 
-def test_transactions_that_overlap_all_commit_and_let_it_go() -> None:
+def test_overlapping_transactions_all_commit_and_draining_ends() -> None:
     with script() as scene:
         scene.lead(B, 2)
         open_ones = [scene.paused([A1], [A1], isolation="read committed")]

@@ -42,7 +42,7 @@ def outcomes(scene: Script, group: int) -> int:
 # -------------------------------------------------------------------- the coordinator
 
 @pytest.mark.parametrize("isolation", ["serializable", "read committed"])
-def test_the_coordinator_dies_after_each_message(isolation: str) -> None:
+def test_a_transaction_is_atomic_wherever_its_coordinator_dies(isolation: str) -> None:
     with script() as scene:
         ends = []
         for messages in count(1):
@@ -71,7 +71,7 @@ def test_a_coordinator_that_is_slow_is_not_aborted() -> None:
         assert scene.end_of(record) == "committed"
 
 
-def test_a_commit_arrives_after_recovery() -> None:
+def test_a_commit_that_arrives_after_recovery_changes_nothing() -> None:
     with script() as scene:
         scene.hold("commit")
         scene.start_change([], [A1, B1])
@@ -83,7 +83,7 @@ def test_a_commit_arrives_after_recovery() -> None:
         assert scene.look(A1, B1) == [1, 1]
 
 
-def test_a_prepare_arrives_after_recovery() -> None:
+def test_a_prepare_that_arrives_after_recovery_is_aborted() -> None:
     with script() as scene:
         scene.hold("prepare")
         record = scene.start_change([], [A1, B1])
@@ -130,7 +130,8 @@ def test_a_program_does_not_conflict_with_its_own_last_commit() -> None:
 
 @pytest.mark.parametrize("has_copy", [False, True], ids=["alone", "a follower has it"])
 @pytest.mark.parametrize(("entry", "group"), [("prepare", B), ("commit", A), ("finish", B)])
-def test_a_leader_dies_with_an_entry_that_has_no_majority(entry: str, group: int, has_copy: bool) -> None:
+def test_a_transaction_ends_soon_after_a_leader_dies_with_its_uncommitted_entry(entry: str, group: int,
+                                                                                has_copy: bool) -> None:
     with script() as scene:
         leader, others = scene.machines[LEADERS[group]], followers(scene, group)
         scene.hold(entry)
@@ -230,7 +231,7 @@ def test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_finish() -> None
 
 # -------------------------------------------------------------------- the root
 
-def test_the_root_fails_over_to_a_clock_that_is_behind() -> None:
+def test_timestamps_grow_when_the_root_fails_over_to_a_slow_clock() -> None:
     with script() as scene:
         for node in scene.running[1:]:
             node.clock_error_s = -3600
@@ -272,7 +273,7 @@ def test_a_tick_waits_for_the_roots_entries_before_it() -> None:
         assert (scene.end_of(record), scene.end_of(reader), reader.reads[0][2]) == ("committed",) * 2 + (record.number,)
 
 
-def test_a_nodes_replica_of_the_root_lags_behind_a_definition() -> None:
+def test_a_writer_is_aborted_if_its_replica_of_the_root_lags_behind_a_definition() -> None:
     """R1 stands for a table's definition, which a writer of its rows has read."""
     with script() as scene:
         writer, commit = scene.paused([R1], [B1])
@@ -357,7 +358,7 @@ def test_claims_in_the_root_last_until_the_decision() -> None:
         assert scene.look(A1) == [1]
 
 
-def test_a_settle_that_was_held_up_does_not_bring_lost_claims_back() -> None:
+def test_a_delayed_settle_does_not_bring_lost_claims_back() -> None:
     with script() as scene:
         pause: Future[None] = Future()
 
@@ -489,10 +490,10 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
     "a tick is used before the root's replica has its entry": (
         Mutant(Ticks, "adopt", "root.visible < tick.index", "self._host.number != 4 and root.visible < tick.index",
                "isolation"),
-        test_a_nodes_replica_of_the_root_lags_behind_a_definition),
+        test_a_writer_is_aborted_if_its_replica_of_the_root_lags_behind_a_definition),
     "a new leader of the root ignores the bound": (
         Mutant(Clock, "before_leading", "if rows else 0", "if False else 0", "real time|timestamps"),
-        test_the_root_fails_over_to_a_clock_that_is_behind),
+        test_timestamps_grow_when_the_root_fails_over_to_a_slow_clock),
     "the root's leader takes its newest entry for the present": (
         Mutant(_Term, "_issue", "self._ticks.advance(ts + ROOM - 2)", "pass", "real time"),
         test_the_roots_leader_sees_what_groups_have_committed),
@@ -513,13 +514,13 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_finish),
     "the anchor does not validate what was read in the root": (
         Mutant(Serving, "_commit", "commit.root_part is None", "True", "isolation"),
-        test_a_nodes_replica_of_the_root_lags_behind_a_definition),
+        test_a_writer_is_aborted_if_its_replica_of_the_root_lags_behind_a_definition),
     "a finish gives its versions a timestamp of its own": (
         Mutant(Serving, "finish", "name, outcome.ts)", "name, outcome.ts and outcome.ts + 2)", "atomic"),
         test_a_finish_is_taken_back_and_repeated),
     "a prepare is answered before it has a majority": (
         Mutant(Serving, "_prepare", "await leadership.committed(ts)", "pass", "atomic"),
-        partial(test_a_leader_dies_with_an_entry_that_has_no_majority, "prepare", B, False)),
+        partial(test_a_transaction_ends_soon_after_a_leader_dies_with_its_uncommitted_entry, "prepare", B, False)),
     # recovery
     "a new leader holds nothing of what is prepared": (
         Mutant(Participant, "_find_prepared", "self._leading.hold(prepared.holding, _claimed(part), stamp)", "pass",
@@ -527,13 +528,13 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         partial(test_a_new_leader_holds_what_was_prepared, B2)),
     "the anchor says aborted, and writes nothing": (
         Mutant(Participant, "resolve", "entry = encode([(key, None)], self._slot)", "return 0, last", "atomic"),
-        test_a_commit_arrives_after_recovery),
+        test_a_commit_that_arrives_after_recovery_changes_nothing),
     "a coordinator aborts when the anchor does not answer": (
         Mutant(Coordinator, "_decide", "await self._resolve(anchor, attempt.name)", "ABORTED", "outcome|atomic"),
         test_a_commit_without_an_answer_is_fenced_before_it_is_called_failed),
     "nobody asks for a transaction that stays prepared": (
         Mutant(Recovery, "_note", "leadership not in self._watched", "False", "liveness"),
-        test_a_commit_arrives_after_recovery),
+        test_a_commit_that_arrives_after_recovery_changes_nothing),
     "outcomes are swept while a group is prepared": (
         Mutant(Sweeping, "sweep", " and name not in needed", "", "atomic"),
         test_an_outcome_stays_while_a_group_is_prepared),
@@ -543,7 +544,7 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
     # read committed
     "claims count whichever request has taken them": (
         Mutant(Coordinator, "_claims", "self._tokens.get(work.holder, {}).get(group, 0)", "0", "isolation"),
-        test_a_settle_that_was_held_up_does_not_bring_lost_claims_back),
+        test_a_delayed_settle_does_not_bring_lost_claims_back),
     "the tokens of a cancelled statement count": (
         Mutant(Coordinator, "settle", "dict(self._tokens.get(work.holder, ()))", "self._tokens.get(work.holder, {})",
                "isolation"),

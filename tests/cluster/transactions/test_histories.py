@@ -26,7 +26,7 @@ def verdict(history: list[Transaction], lists: dict[int, list[int]], claims: tup
 
 
 @pytest.mark.parametrize("level", LEVELS)
-def test_what_no_level_allows(level: str) -> None:
+def test_histories_that_no_level_allows_are_reported(level: str) -> None:
     first = appends(1, 0, 1, level=level, ended=1)
     assert verdict([first, appends(2, 0, 1, 2, level=level)], {0: [1, 2]}) == "right"
     assert verdict([first, appends(2, 0, 2, level=level)], {0: [2]}) == "acknowledged and lost"

@@ -102,7 +102,7 @@ def client(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Client:
     return Client(cluster, monkeypatch)
 
 
-def test_it_is_stamped_after_all_that_was_acknowledged_before(cluster: Cluster, client: Client) -> None:
+def test_a_local_commit_is_stamped_after_all_that_was_acknowledged(cluster: Cluster, client: Client) -> None:
     for _ in range(3):
         client.fall_behind()
         client.db.kv.put(b"earlier", b"")
@@ -112,7 +112,7 @@ def test_it_is_stamped_after_all_that_was_acknowledged_before(cluster: Cluster, 
         assert client.call("sql", DELETE, [client.key])
 
 
-def test_it_sees_a_row_of_the_root_that_its_node_did_not_have_yet(client: Client) -> None:
+def test_a_local_commit_sees_a_row_of_the_root_that_its_node_lacked(client: Client) -> None:
     client.fall_behind()
     client.db.sql("UPDATE kind SET price = 20")
     assert client.insert() and client.rows() == [(20,)]
@@ -122,7 +122,8 @@ def test_it_sees_a_row_of_the_root_that_its_node_did_not_have_yet(client: Client
     assert client.insert(2) and client.rows() == [(30,)]
 
 
-def test_it_runs_again_after_any_change_of_the_catalog(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_local_commit_runs_again_after_any_change_of_the_catalog(client: Client,
+                                                                   monkeypatch: pytest.MonkeyPatch) -> None:
     """Rights, for one, are no part of the table's definition."""
     general: list[object] = []
     answer = Peer.answer
@@ -133,14 +134,14 @@ def test_it_runs_again_after_any_change_of_the_catalog(client: Client, monkeypat
     assert "run" in general and client.rows() == [(10,)]
 
 
-def test_it_commits_nothing_for_a_session_that_has_moved(client: Client) -> None:
+def test_a_local_commit_is_refused_for_a_session_that_has_moved(client: Client) -> None:
     client.fall_behind()
     assert Raw(client.leader, session=client.session, resumes=True, unreachable=[]).is_welcome
     assert client.insert() is None
     assert client.rows() == []
 
 
-def test_it_waits_for_its_tick_where_reads_are_not_validated(client: Client) -> None:
+def test_a_local_commit_waits_for_its_tick_where_reads_are_not_validated(client: Client) -> None:
     client.call("isolation", "snapshot")
     client.early.clear()
     for _ in range(3):
@@ -156,7 +157,7 @@ def group_leader(cluster: Cluster) -> tuple[Nearby, int]:
         if leadership.group != ROOT and leadership.ready.is_done), None))
 
 
-def test_it_does_not_outlive_the_leader_of_the_root_under_which_it_ran(cluster: Cluster) -> None:
+def test_a_local_commit_fails_when_the_leader_of_the_root_changes(cluster: Cluster) -> None:
     """The locks that it has respected were that leader's."""
     node, group = group_leader(cluster)
     member, engine = node.home.member, node.home.database.store.engine
@@ -233,7 +234,7 @@ def count_under(faults: list[Callable[[], object]], url: str) -> None:
 
 
 @pytest.mark.long
-def test_each_counts_once_while_leaders_hand_over(three: Cluster) -> None:
+def test_each_increment_counts_once_while_leaders_hand_over(three: Cluster) -> None:
     spread(three.any)
     count_under([*(node.home.member.node.hand_over for node in three.nodes.values()),
                  lambda: eventually(lambda: ask(nodes_at(three.any.address), "transfer", None))],
@@ -241,7 +242,7 @@ def test_each_counts_once_while_leaders_hand_over(three: Cluster) -> None:
 
 
 @pytest.mark.long
-def test_each_counts_once_while_nodes_are_killed(tmp_path: Path) -> None:
+def test_each_increment_counts_once_while_nodes_are_killed(tmp_path: Path) -> None:
     def restart(number: int) -> None:
         other = servers[2]
         servers[number].kill()

@@ -22,7 +22,7 @@ def test_simulated_faults_during_splits_break_no_promise() -> None:
     assert {4, 8, 24} <= {group for simulation in simulations for group in simulation.places}
 
 
-def test_one_seed_is_one_run() -> None:
+def test_a_seed_gives_the_same_run_each_time() -> None:
     assert TransactionSimulation(2).run(2.0) == TransactionSimulation(2).run(2.0)
 
 
@@ -35,6 +35,6 @@ def test_long_simulations_break_no_promise(first: int) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("first", range(2000, 2300, 100))
-def test_many_seeds_with_splits(first: int) -> None:
+def test_long_simulations_with_splits_break_no_promise(first: int) -> None:
     for seed in range(first, first + 100):
         TransactionSimulation(seed, has_splits=True).run(10.0)

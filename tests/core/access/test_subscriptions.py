@@ -108,7 +108,7 @@ def test_a_feed_judges_rows_as_of_their_commit(db: Any, sharing: str) -> None:
                                                                                         ["during", None]]
 
 
-def test_change_events_of_documents(db: Any) -> None:
+def test_change_events_show_only_permitted_documents(db: Any) -> None:
     db["post"].insert_one({"_id": 1, "owner": "ada"})
     db.sql(f"GRANT SELECT ON post TO member; ALTER TABLE post ENABLE ROW LEVEL SECURITY;"
            f"CREATE POLICY own ON post USING (owner = {SUB})")

@@ -122,7 +122,7 @@ def test_triggers_run_as_the_role_and_a_reader_changes_nothing_by_a_definer(db: 
     assert state_of(db.session(role="reader"), "SELECT add()") == "42501"
 
 
-def test_a_policy_that_reads_its_own_table(db: Any) -> None:
+def test_a_policy_that_reads_its_own_table_is_refused(db: Any) -> None:
     db.sql("CREATE POLICY again ON note USING (id IN (SELECT id FROM note))")
     assert state_of(user(db), "SELECT id FROM note") == "42P17"
 
@@ -307,7 +307,7 @@ def test_truncate_has_its_own_right_and_copy_from_is_refused(db: Any) -> None:
     assert ids(db) == []
 
 
-def test_schemas_sequences_and_databases(db: Any) -> None:
+def test_schemas_sequences_and_databases_need_their_grants(db: Any) -> None:
     db.sql("CREATE SCHEMA s; CREATE TABLE s.t (a serial, b int GENERATED ALWAYS AS IDENTITY);"
            "GRANT ALL ON s.t TO member")
     ada, insert = user(db), "INSERT INTO s.t DEFAULT VALUES"

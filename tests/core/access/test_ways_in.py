@@ -32,7 +32,7 @@ def address(server: Server) -> str:
     return f"phantomdb://127.0.0.1:{server.node[1]}"
 
 
-def test_a_key_with_a_role(server: Server) -> None:
+def test_a_key_with_a_role_obeys_its_rules_in_each_protocol(server: Server) -> None:
     http, node, mongo = (server.client(kind, "member") for kind in (Http, Node, Mongo))
     for _ in range(4):                                       # the server learns quick ways for repeated statements
         assert http.sql("SELECT id FROM note ORDER BY id")["rows"] == [[1], [3]]
@@ -47,7 +47,7 @@ def test_a_key_with_a_role(server: Server) -> None:
     assert mongo.command(delete="note", deletes=[{"q": {"id": 2}, "limit": 0}])["n"] == 0
 
 
-def test_the_protocol_of_postgresql(server: Server) -> None:
+def test_rules_hold_through_postgresqls_protocol(server: Server) -> None:
     def connect(role: str, user: str) -> psycopg.Connection[Any]:
         return psycopg.connect(host="127.0.0.1", port=server.node[1], dbname="main", user=user,
                                password=server.keys[role], autocommit=True)

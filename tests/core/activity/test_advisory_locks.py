@@ -74,7 +74,7 @@ def test_locks_go_with_the_session(one: SqlSession, two: SqlSession) -> None:
         assert ask(two, "pg_try_advisory_lock(1)") is True and ask(two, "pg_advisory_unlock(1)") is True
 
 
-def test_who_waits_sees_what_the_holder_has_done(one: SqlSession, two: SqlSession) -> None:
+def test_a_waiter_sees_what_the_holder_has_done(one: SqlSession, two: SqlSession) -> None:
     """As migration tools do: lock, look whether there is something to do, do it."""
     done: list[int] = []
 

@@ -59,8 +59,8 @@ def test_other_languages_are_stopped(db: phantomdb.Database, pool: ThreadPoolExe
 @pytest.mark.parametrize(("isolation", "text", "kind"), [
     ("serializable", LOCK, "tuple"), ("read committed", "UPDATE item SET n = n + 1", "transactionid"),
     ("snapshot", "SELECT pg_advisory_xact_lock(5)", "advisory")])
-def test_who_waits_for_whom(db: phantomdb.Database, pool: ThreadPoolExecutor, isolation: Any, text: str, kind: str
-                            ) -> None:
+def test_the_catalog_shows_who_waits_for_whom(db: phantomdb.Database, pool: ThreadPoolExecutor, isolation: Any,
+                                              text: str, kind: str) -> None:
     first, second = db.session(), db.session()
     for session in (first, second):
         session.begin(isolation)
@@ -127,7 +127,7 @@ def test_a_role_sees_and_stops_only_its_own(db: phantomdb.Database) -> None:
             session.sql("SELECT pg_terminate_backend(?)", [other.backend.number])
 
 
-def test_requests_and_transactions_of_http(pool: ThreadPoolExecutor) -> None:
+def test_http_requests_are_seen_stopped_and_counted(pool: ThreadPoolExecutor) -> None:
     def stop(function: str, condition: str) -> None:
         eventually(lambda: client.rows(
             f"SELECT pg_{function}_backend(pid) FROM pg_stat_activity WHERE protocol = 'http'"

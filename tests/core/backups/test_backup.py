@@ -63,7 +63,7 @@ def everything(db: phantomdb.Database) -> Any:
     return (db.sql("SELECT * FROM item ORDER BY id").fetchall(), db.collection("note").find_one(), dict(db.kv.scan()))
 
 
-def test_a_database_as_it_was(tmp_path: Path) -> None:
+def test_restore_as_of_gives_the_database_of_that_moment(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db") as db:
         db.sql("CREATE TABLE item (id serial PRIMARY KEY, name text UNIQUE)")
         db.sql("INSERT INTO item (name) VALUES ('a'), ('b')")

@@ -33,7 +33,7 @@ from tests.support.tables.catalogs import PRIMARY, columns, find, fresh, make, u
 
 # -------------------------------------------------------------------- drop
 
-def test_drop_a_table_with_what_is_its_own() -> None:
+def test_dropping_a_table_takes_its_indexes_along() -> None:
     column = ColumnDefinition("a", INT, sequence=SequenceDefinition())
     catalog, table = make(fresh(), "t", KeyDefinition(("b",)), of=(column, *columns("b")))
     change = drop_relations(catalog, [table.id], cascade=False)
@@ -41,7 +41,7 @@ def test_drop_a_table_with_what_is_its_own() -> None:
     assert change.catalog.objects == fresh().objects
 
 
-def test_drop_a_table_that_others_depend_on() -> None:
+def test_a_table_with_dependents_is_dropped_only_by_cascade() -> None:
     catalog, target = make(fresh(), "target", PRIMARY, ForeignKeyDefinition(("b",), key.SELF))
     drop_relations(catalog, [target.id], cascade=False)          # a foreign key to itself is no obstacle
     catalog, user = make(catalog, "user", ForeignKeyDefinition(("a",), target.id), CheckDefinition(uses(1)))
@@ -70,7 +70,7 @@ def test_many_dependents_are_not_all_named() -> None:
         drop_relations(catalog, [table.id], cascade=False)
 
 
-def test_drop_a_sequence_in_use() -> None:
+def test_a_sequence_in_use_is_dropped_only_by_cascade() -> None:
     serial = ColumnDefinition("a", INT, sequence=SequenceDefinition())
     catalog, table = make(fresh(), "t", of=(serial,))
     (sequence,) = catalog.sequences(PUBLIC_ID)
@@ -137,7 +137,7 @@ def test_a_dropped_column_takes_its_constraints_along() -> None:
         alter.drop_column(change.catalog, table.id, "b")
 
 
-def test_drop_a_column_of_the_primary_key() -> None:
+def test_dropping_a_key_column_rewrites_the_rows() -> None:
     catalog, table = make(fresh(), "t", KeyDefinition(("a", "b"), is_primary=True))
     change = alter.drop_column(catalog, table.id, "a")
     after = change.catalog.table(table.id)
@@ -145,7 +145,7 @@ def test_drop_a_column_of_the_primary_key() -> None:
     assert after.has_hidden_key and after.record_columns == (2, 3) and not change.catalog.is_taken(PUBLIC_ID, "t_pkey")
 
 
-def test_drop_a_column_that_others_need() -> None:
+def test_a_column_with_dependents_is_dropped_only_by_cascade() -> None:
     of = (*columns("a", "b"), ColumnDefinition("twice", INT, generated=uses(1)), *columns("c"))
     catalog, table = make(fresh(), "t", PRIMARY, KeyDefinition(("twice",)), of=of)
     catalog, user = make(catalog, "user", ForeignKeyDefinition(("a",), table.id))
@@ -172,7 +172,7 @@ def test_drop_a_column_that_others_need() -> None:
         alter.drop_column(catalog, table.id, "a")
 
 
-def test_drop_a_column_with_its_sequence() -> None:
+def test_dropping_a_column_takes_its_sequence_along() -> None:
     catalog, table = make(fresh(), "t", of=(ColumnDefinition("a", INT, sequence=SequenceDefinition()), *columns("b")))
     assert alter.drop_column(catalog, table.id, "a").catalog.sequences(PUBLIC_ID) == []
     moved = alter.set_default(catalog, table.id, "a", None)      # still goes with the column

@@ -123,7 +123,7 @@ def test_objects_are_found_by_name_and_id() -> None:
         catalog.schema_by_id(mine.id)
 
 
-def test_one_name_space_for_relations_and_indexes() -> None:
+def test_relations_and_indexes_share_one_name_space() -> None:
     catalog = with_table(fresh())
     item = table_named(catalog, "item")
     nothing = plan.Query(plan.Values((), ()), (), ())
@@ -203,7 +203,7 @@ def test_a_transaction_sees_its_own_changes_and_others_do_not(opened: Opener) ->
     assert names(cache_of(db).at(other)) == []                   # also from the disk
 
 
-def test_rollback_to_a_savepoint(db: phantomdb.Database) -> None:
+def test_rollback_to_a_savepoint_restores_the_catalog(db: phantomdb.Database) -> None:
     cache = cache_of(db)
     with db.transaction() as txn:
         with pytest.raises(KeyError), txn.savepoint():
@@ -240,7 +240,7 @@ def test_a_change_over_another_catalog_is_refused(db: phantomdb.Database) -> Non
         save(keys_of(txn), fresh(), with_table(fresh()))
 
 
-def test_the_catalog_as_of_a_moment(opened: Opener) -> None:
+def test_the_catalog_is_read_as_of_a_moment(opened: Opener) -> None:
     with opened(retention_s=3600) as db:
         cache = cache_of(db)
         db.kv.put(b"a", b"b")                                    # before its first commit a database has no time
@@ -261,7 +261,7 @@ def test_the_catalog_as_of_a_moment(opened: Opener) -> None:
             cache_of(db).as_of(moments[1])
 
 
-def test_an_older_transaction_after_a_newer_one_was_served(opened: Opener) -> None:
+def test_an_older_transaction_keeps_its_catalog_after_a_newer_one_was_served(opened: Opener) -> None:
     db = opened(retention_s=3600)
     db.kv.put(b"a", b"b")
     cache = cache_of(db)
@@ -274,7 +274,7 @@ def test_an_older_transaction_after_a_newer_one_was_served(opened: Opener) -> No
             0, 2, 1, 2, 0]
 
 
-def test_a_transaction_older_than_the_retention_window(opened: Opener) -> None:
+def test_a_transaction_keeps_its_catalog_beyond_the_retention_window(opened: Opener) -> None:
     db = opened(retention_s=0)
     cache = cache_of(db)
     make(db, cache, "a")
@@ -315,7 +315,7 @@ def fenced(db: phantomdb.Database, table: int) -> phantomdb.Transaction:
     return txn
 
 
-def test_the_fence_of_a_changed_table(db: phantomdb.Database) -> None:
+def test_changing_a_table_refuses_its_concurrent_writers(db: phantomdb.Database) -> None:
     cache = cache_of(db)
     catalog = make(db, cache, "a", "b")
     of_a, of_b = (fenced(db, table_named(catalog, name).id) for name in "ab")
@@ -327,7 +327,7 @@ def test_the_fence_of_a_changed_table(db: phantomdb.Database) -> None:
 
 
 @pytest.mark.parametrize("how", ["added", "dropped", "dropped with its table"])
-def test_the_fence_of_a_table_that_is_referred_to(db: phantomdb.Database, how: str) -> None:
+def test_a_new_foreign_key_refuses_concurrent_writers_of_its_target(db: phantomdb.Database, how: str) -> None:
     """One that deletes rows of it must check the new foreign key, though its own definition has not changed."""
     cache = cache_of(db)
     catalog = make(db, cache, "target", "user", "bystander")
@@ -348,7 +348,7 @@ def test_the_fence_of_a_table_that_is_referred_to(db: phantomdb.Database, how: s
 
 # -------------------------------------------------------------------- implied objects, rows that go along
 
-def test_public_renamed_dropped_and_made_again(opened: Opener) -> None:
+def test_public_can_be_renamed_dropped_and_made_again(opened: Opener) -> None:
     for step in (lambda catalog: rename_schema(catalog, PUBLIC_ID, "mine"),
                  lambda catalog: drop_schema(catalog, PUBLIC_ID).catalog,
                  lambda catalog: create_schema(catalog, MAIN_ID, "public").catalog):

@@ -168,7 +168,7 @@ def test_fields_added_later_have_their_default() -> None:
     assert decode(packed("TableStatistics", {"table": 1, "row_count": 5, "bytes": 6}), TableStatistics).columns == {}
 
 
-def test_a_class_that_grew(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_old_bytes_are_read_by_a_class_with_a_new_field(monkeypatch: pytest.MonkeyPatch) -> None:
     """A new field with a default: old bytes are read; bytes with a field that is gone are not."""
     old = encode(IndexColumn(5))
 

@@ -149,7 +149,7 @@ def test_made_names_are_not_too_long() -> None:
     (TableDefinition("t", (ColumnDefinition("a", INT, identity="often", sequence=SequenceDefinition()),)),
      errors.InvalidDefinition),
 ])
-def test_tables_that_cannot_be(definition: TableDefinition, error: type[errors.QueryError]) -> None:
+def test_impossible_tables_are_refused(definition: TableDefinition, error: type[errors.QueryError]) -> None:
     catalog, _ = make(fresh(), "taken", PRIMARY)
     with pytest.raises(error):
         define.create_table(catalog, PUBLIC_ID, definition)
@@ -168,7 +168,7 @@ def test_a_key_said_twice_is_one() -> None:
     assert [index.name for index in table.indexes] == ["named", "t_c_key"]
 
 
-def test_a_schema_that_is_not_there() -> None:
+def test_a_table_in_an_unknown_schema_is_refused() -> None:
     with pytest.raises(errors.UndefinedSchema):
         define.create_table(fresh(), 77, TableDefinition("t", ()))
 
@@ -192,7 +192,7 @@ def test_a_collection_has_a_key_and_a_validator() -> None:
 
 # -------------------------------------------------------------------- foreign keys
 
-def test_what_a_foreign_key_may_point_to() -> None:
+def test_a_foreign_key_points_to_a_primary_or_unique_key() -> None:
     catalog, target = make(fresh(), "target", PRIMARY, KeyDefinition(("b", "c")))
     for given, expected in ((ForeignKeyDefinition(("c",), target.id), (1,)),
                             (ForeignKeyDefinition(("a", "b"), target.id, ("b", "c")), (2, 3)),
@@ -211,7 +211,7 @@ def test_what_a_foreign_key_may_point_to() -> None:
     {"predicate": uses(1)}, {"is_unique": False}, {"state": IndexState.WRITE_ONLY}, {"is_deferrable": True},
     {"columns": (IndexColumn(2), IndexColumn(3))}, {"columns": (IndexColumn(expression=uses(2)),)},
     {"columns": (IndexColumn(2, path=("x",)),)}, {"is_multi_key": True}], ids=str)
-def test_indexes_no_foreign_key_may_point_to(index: dict[str, Any]) -> None:
+def test_a_foreign_key_to_an_unfit_index_is_refused(index: dict[str, Any]) -> None:
     catalog, target = make(fresh(), "target", PRIMARY)
     good = Index(50, "i", (IndexColumn(2),), is_unique=True)
     wanted = ForeignKeyDefinition(("a",), target.id, ("b",))
@@ -220,7 +220,7 @@ def test_indexes_no_foreign_key_may_point_to(index: dict[str, Any]) -> None:
         make(catalog.with_object(target.with_index(replace(good, **index))), "user", wanted)
 
 
-def test_foreign_keys_that_cannot_be() -> None:
+def test_impossible_foreign_keys_are_refused() -> None:
     catalog, target = make(fresh(), "target", PRIMARY)
     catalog, bare = make(catalog, "bare")
     catalog = view_of(catalog, "v", (bare.id, (1,))).catalog
@@ -253,7 +253,7 @@ def test_foreign_keys_that_cannot_be() -> None:
     (DATE, TIMESTAMPTZ, True), (ANY, TEXT, True), (array(INT), array(BIGINT), True), (JSON, JSON, True),
     (INT, TEXT, False), (BOOL, INT, False), (array(INT), array(TEXT), False), (array(INT), INT, False),
     (JSON, TEXT, False), (DATE, INT, False)])
-def test_types_of_foreign_keys(a: Type, b: Type, fits: bool) -> None:
+def test_a_foreign_key_needs_compatible_types(a: Type, b: Type, fits: bool) -> None:
     change = define.create_table(fresh(), PUBLIC_ID, TableDefinition(
         "target", (ColumnDefinition("a", a),), (PRIMARY,), is_flexible=True))
     user = TableDefinition("user", columns(b=b), (ForeignKeyDefinition(("b",), change.created),))
@@ -266,7 +266,7 @@ def test_types_of_foreign_keys(a: Type, b: Type, fits: bool) -> None:
 
 # -------------------------------------------------------------------- constraints of a table with rows
 
-def test_added_constraints_are_work() -> None:
+def test_added_constraints_return_work_on_the_rows() -> None:
     catalog, item = make(fresh(), "item", PRIMARY)
     change = key.add_constraint(catalog, item.id, KeyDefinition(("b",)))
     unique = change.catalog.table(item.id).indexes[0]
@@ -283,7 +283,7 @@ def test_added_constraints_are_work() -> None:
         key.add_constraint(catalog, item.id, KeyDefinition(("b",), is_primary=True))
 
 
-def test_a_primary_key_added_and_dropped() -> None:
+def test_adding_or_dropping_a_primary_key_rewrites_the_rows() -> None:
     catalog, before = make(fresh(), "item")
     catalog = alter.drop_column(catalog, before.id, "b").catalog
     before = catalog.table(before.id)
@@ -359,7 +359,7 @@ def test_indexes_are_created_and_dropped_with_their_work() -> None:
     assert gone.work == (DropRange(change.created),) and gone.catalog.table(item.id) == item
 
 
-def test_a_unique_index_that_a_foreign_key_needs() -> None:
+def test_an_index_that_a_foreign_key_needs_is_dropped_only_by_cascade() -> None:
     catalog, target = make(fresh(), "target")
     change = key.create_index(catalog, target.id, IndexDefinition((IndexColumn(1),), "u", is_unique=True))
     catalog = key.set_index_state(change.catalog, target.id, change.created, IndexState.PUBLIC)
@@ -423,7 +423,7 @@ def test_an_identity_column_owns_its_sequence(given: dict[str, Any], expected: t
 @pytest.mark.parametrize("given", [
     {"increment": 0}, {"minimum": 5, "maximum": 5}, {"start": 0}, {"start": 11, "maximum": 10}, {"cache": 0},
     {"maximum": 1 << 63}, {"minimum": -(1 << 63) - 1}, {"increment": 1 << 63}], ids=str)
-def test_sequences_that_cannot_be(given: dict[str, Any]) -> None:
+def test_impossible_sequences_are_refused(given: dict[str, Any]) -> None:
     catalog = define.create_sequence(fresh(), PUBLIC_ID, SequenceDefinition("fine")).catalog
     for attempt in (
             lambda: define.create_sequence(catalog, PUBLIC_ID, SequenceDefinition("s", **given)),

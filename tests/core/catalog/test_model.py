@@ -194,7 +194,7 @@ def opened(disk: MemoryFileSystem) -> tuple[phantomdb.Database, CatalogCache]:
 
 @settings(max_examples=60, deadline=None)
 @given(steps, ends)
-def test_definitions_against_a_model(given_steps: list[tuple[Any, ...]], given_ends: list[str]) -> None:
+def test_any_definitions_equal_the_model(given_steps: list[tuple[Any, ...]], given_ends: list[str]) -> None:
     disk = MemoryFileSystem()
     db, cache = opened(disk)
     model: Model = {"public": {}}

@@ -52,7 +52,7 @@ def test_references_are_found_from_both_ends(sql: SqlSession) -> None:
                        "ORDER BY constraint_name").fetchall() == [(item[0],) for item in (home, friend, name, person)]
 
 
-def test_they_go_with_what_they_name(sql: SqlSession) -> None:
+def test_references_are_dropped_with_what_they_name(sql: SqlSession) -> None:
     sql.execute("ALTER TABLE town RENAME COLUMN zip TO code; ALTER TABLE people RENAME CONSTRAINT home TO house")
     assert ("house", "people.address.zip", "town.code", False, True) in found(sql, "people")
     sql.execute("ALTER TABLE town DROP COLUMN code; ALTER TABLE people DROP CONSTRAINT people_friend_fkey")
@@ -61,7 +61,7 @@ def test_they_go_with_what_they_name(sql: SqlSession) -> None:
     assert {item[0] for item in found(sql, "town")} == {"town_boss_fkey", "visit_town_fkey"}
 
 
-def test_tables_written_before_there_were_references(sql: SqlSession) -> None:
+def test_tables_stored_without_references_are_decoded(sql: SqlSession) -> None:
     table = sql.session.catalog.find_table("main", "public", "visit")
     assert table is not None and decode(encode(table), Table) == table
     assert b"references" not in encode(Table(1, 2, "old", (), (0,), (), 1))      # as it was written then

@@ -111,7 +111,7 @@ def test_row_ids_come_in_disjoint_ranges(db: phantomdb.Database) -> None:
     assert store.next_row_ids(30, ROW_ID_BLOCK) == range(12, ROW_ID_BLOCK + 12)
 
 
-def test_row_ids_where_another_has_gone_on(db: phantomdb.Database) -> None:
+def test_row_ids_skip_those_that_another_has_reserved(db: phantomdb.Database) -> None:
     one, other = counters(db), counters(db)
     assert one.next_row_ids(30, 10) == range(1, 11)
     assert other.next_row_ids(30, 10).start == ROW_ID_BLOCK + 1
@@ -120,7 +120,7 @@ def test_row_ids_where_another_has_gone_on(db: phantomdb.Database) -> None:
     assert counters(db).next_row_ids(30).start >= run.stop
 
 
-def test_not_undone_by_rollback(db: phantomdb.Database) -> None:
+def test_a_rollback_gives_no_value_back(db: phantomdb.Database) -> None:
     store = counters(db)
     with pytest.raises(KeyError), db.transaction() as txn:
         txn.kv.put(b"a", b"%d" % store.next(PLAIN))
@@ -138,7 +138,7 @@ def test_nothing_is_lost_at_a_clean_end(opened: Opener) -> None:
         assert (counters(db).next(PLAIN), counters(db).new_id()) == (6, 4)
 
 
-def test_given_back_only_if_nobody_went_on(db: phantomdb.Database) -> None:
+def test_unused_values_are_given_back_only_if_nobody_reserved_more(db: phantomdb.Database) -> None:
     one, other = counters(db), counters(db)
     assert (one.next(PLAIN), other.next(PLAIN)) == (1, BLOCK + 1)
     one.give_back()

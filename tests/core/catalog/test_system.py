@@ -116,7 +116,7 @@ def test_no_schema_has_the_id_of_pg_catalog() -> None:
         assert session.execute(text).fetchall() == [("a", "default")]
 
 
-def test_information_schema_tables_and_columns(sql: Sql) -> None:
+def test_information_schema_lists_tables_and_columns(sql: Sql) -> None:
     found = rows(sql, "information_schema.tables")
     assert {(row["table_schema"], row["table_name"], row["table_type"]) for row in found} == {
         ("s", "customer", "BASE TABLE"), ("public", "item", "BASE TABLE"), ("public", "note", "BASE TABLE"),
@@ -154,7 +154,7 @@ def test_information_schema_lists_constraints(sql: Sql) -> None:
     assert check["check_clause"] == "((price > (0)::numeric))"
 
 
-def test_information_schema_the_rest(sql: Sql) -> None:
+def test_information_schema_lists_schemas_sequences_and_views(sql: Sql) -> None:
     assert [row["schema_name"] for row in rows(sql, "information_schema.schemata")] == [
         "pg_catalog", "information_schema", "public", "s"]
     assert {row["sequence_name"] for row in rows(sql, "information_schema.sequences")} == {"item_n_seq", "q"}
@@ -162,7 +162,7 @@ def test_information_schema_the_rest(sql: Sql) -> None:
     assert rows(sql, "information_schema.views")[0]["view_definition"] == " select id, name from item;"
 
 
-def test_pg_class_and_attributes(sql: Sql) -> None:
+def test_pg_class_and_pg_attribute_describe_tables(sql: Sql) -> None:
     kinds = {row["relname"]: row["relkind"] for row in rows(sql, "pg_class")}
     assert {name for name, kind in kinds.items() if kind == "r"} == {"customer", "item", "note"}
     assert {name for name, kind in kinds.items() if kind == "i"} == {
@@ -198,7 +198,7 @@ def test_pg_constraint_describes_each_constraint(sql: Sql) -> None:
     assert check["conkey"] == [2]
 
 
-def test_pg_views_of_definitions(sql: Sql) -> None:
+def test_pg_views_show_definitions(sql: Sql) -> None:
     assert rows(sql, "pg_indexes", indexname="Odd Name")[0]["indexdef"] == (
         'CREATE UNIQUE INDEX "Odd Name" ON public.item USING btree (lower(name) DESC, ((price + (1)::numeric)), '
         "owner NULLS FIRST) WHERE (price > (5)::numeric)")
@@ -274,7 +274,7 @@ def test_regclass_converts_names_and_ids(sql: Sql) -> None:
         call(sql, "regclass", "nix")
 
 
-def test_comments_sequences_and_visibility(sql: Sql) -> None:
+def test_functions_tell_comments_sequences_and_visibility(sql: Sql) -> None:
     item = oid(sql.table("item").id)
     assert call(sql, "obj_description", item, "pg_class") == "things"
     assert (call(sql, "col_description", item, 2), call(sql, "col_description", item, 1)) == ("in euros", None)
@@ -302,7 +302,7 @@ def test_privilege_functions_answer_or_refuse(sql: Sql) -> None:
             call(sql, name, *arguments)
 
 
-def test_sequences_by_id_and_by_name() -> None:
+def test_sequence_functions_take_an_id_or_a_name() -> None:
     from phantomdb.core.functions.registry import Resolved
 
     def first(*types: Any, untyped: list[bool]) -> Resolved:

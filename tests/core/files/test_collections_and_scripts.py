@@ -47,7 +47,7 @@ def test_a_collection_goes_out_and_comes_in(db: Any, tmp_path: Path) -> None:
     assert list(db.collection("new").find().sort("_id", -1)) == DOCUMENTS
 
 
-def test_a_collection_as_a_table(db: Any, tmp_path: Path) -> None:
+def test_a_collection_is_loaded_and_exported_as_a_table(db: Any, tmp_path: Path) -> None:
     (tmp_path / "c.csv").write_text("_id,Name,born\n1,Ada,1815-12-10\n2,Bob,\n")
     db.create_collection("c")
     db.load("c", tmp_path / "c.csv")

@@ -68,7 +68,7 @@ def test_escaped_numbers_are_bytes_of_utf8(database: phantomdb.Database, tmp_pat
     assert [row[1] for row in rows(database)] == ["ä", "€", "äöü"]
 
 
-def test_a_delimiter_at_the_end_of_the_line(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_a_delimiter_at_the_end_of_a_line_is_ignored(database: phantomdb.Database, tmp_path: Path) -> None:
     """As the files of TPC-H have it."""
     for text in ("1|a|1.5|\n2|b|2|\n", "1|a|1.5|\n2|b|2\n", "1|a\\b|1.5|\n2|b|2|\n"):
         path = write(tmp_path, text)
@@ -99,7 +99,7 @@ def test_what_is_wrong_is_named_and_nothing_is_loaded(database: phantomdb.Databa
     assert rows(database) == []
 
 
-def test_open_files_as_parameters(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_copy_takes_an_open_file_as_its_parameter(database: phantomdb.Database, tmp_path: Path) -> None:
     """The last parameter is a path or an open file, which may be a pipe: read once, from where it stands."""
     read, written = os.pipe()
     with open(written, "wb") as file:
@@ -312,7 +312,7 @@ def test_wrong_copy_statements_are_refused(database: phantomdb.Database, text: s
         database.sql(text)
 
 
-def test_copy_in_a_transaction(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_copy_is_part_of_its_transaction(database: phantomdb.Database, tmp_path: Path) -> None:
     path = write(tmp_path, "1\ta\t1\n")
     database.sql(f"BEGIN; COPY t FROM '{path}'; ROLLBACK")
     assert rows(database) == []
@@ -440,7 +440,7 @@ def test_a_large_load_is_checked(database: phantomdb.Database, ddl: str, table: 
 
 
 @pytest.mark.usefixtures("large")
-def test_parents_of_a_large_load(database: phantomdb.Database) -> None:
+def test_foreign_keys_are_checked_in_a_large_load(database: phantomdb.Database) -> None:
     database.sql("INSERT INTO t SELECT i FROM generate_series(0, 499) AS g(i); CREATE TABLE n (a int REFERENCES t)")
     assert database.load("n", pa.table({"a": [*range(500), None, 3]})) == 502
     database.sql("CREATE TABLE self (a int PRIMARY KEY, p int REFERENCES self)")
@@ -481,7 +481,7 @@ def test_readers_see_all_or_nothing(database: phantomdb.Database) -> None:
         txn.commit()                                         # it has read the table as it was
 
 
-def test_a_load_larger_than_the_memory_of_a_transaction(tmp_path: Path) -> None:
+def test_a_load_may_exceed_the_memory_of_a_transaction(tmp_path: Path) -> None:
     table = numbers(60_000, b=["x" * 100] * 60_000)
     with phantomdb.open(tmp_path / "db", durability="none", memtable_bytes=1 << 20) as database:
         database.sql("CREATE TABLE t (a int PRIMARY KEY, b text); INSERT INTO t VALUES (-1)")
@@ -506,7 +506,8 @@ def test_runs_come_out_in_order(pairs: list[list[tuple[bytes, bytes]]], limit: i
     assert [key for key, _ in found] == sorted(key for key, _ in found)
 
 
-def test_a_load_whose_sort_finds_no_room(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_load_whose_sort_finds_no_room_leaves_nothing(database: phantomdb.Database,
+                                                        monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(loading, "SORT_BYTES", 1)
     monkeypatch.setattr("tempfile.TemporaryFile", lambda **_: open("/dev/full", "w+b"))  # noqa: SIM115
     with pytest.raises(DiskFull, match="temporary_folder"):
@@ -598,7 +599,7 @@ def test_json_values_of_json_lines_stay_what_they_are(database: phantomdb.Databa
         map(json.loads, lines))
 
 
-def test_whole_numbers_of_other_sizes(database: phantomdb.Database) -> None:
+def test_integers_of_other_sizes_are_converted_or_refused(database: phantomdb.Database) -> None:
     database.sql("CREATE TABLE n (s smallint, i int, b bigint, r real, d double precision)")
     big = (1 << 53) + 1
     database.load("n", pa.table({"s": pa.array([1, None], pa.int64()), "i": pa.array([2, 3], pa.int16()),

@@ -84,13 +84,13 @@ def test_an_open_quote_takes_no_memory(tmp_path: Path, monkeypatch: pytest.Monke
     assert max(sizes) <= 1000
 
 
-def test_quotes_that_are_characters(tmp_path: Path) -> None:
+def test_quotes_inside_a_cell_are_characters(tmp_path: Path) -> None:
     path = tmp_path / "a.csv"
     path.write_text('a,b\n12" pipe,x"y"\n"4" x,"5"\n')
     assert loaded(path) == [('12" pipe', 'x"y"'), ("4 x", "5")]
 
 
-def test_a_cell_larger_than_blocks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_cell_may_be_larger_than_a_block(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(csv_files, "BLOCK_BYTES", 1000)
     path = tmp_path / "a.csv"
     texts = ["x" * 100_000, '"\r\n' * 50_000]
@@ -99,7 +99,7 @@ def test_a_cell_larger_than_blocks(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert loaded(path) == [tuple(texts), ("1", "2")]
 
 
-def test_the_line_of_a_row(tmp_path: Path) -> None:
+def test_an_error_names_the_line_of_its_row(tmp_path: Path) -> None:
     path = tmp_path / "a.csv"
     path.write_text('a,b\n\n"x\ny",1\n\n2,3\n4\n')
     with pytest.raises(BadFileFormat, match='^line 7: missing data for column "c1"'):

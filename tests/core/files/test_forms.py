@@ -85,7 +85,7 @@ def test_each_form_of_a_file_gives_the_same_table(tmp_path: Path, name: str, dat
     ("┌────┬──────┬───────┐\n│ id │ name │ score │\n├────┼──────┼───────┤\n│  1 │ Zoë  │   1.5 │\n"
     "│  2 │ Bob  │     7 │\n└────┴──────┴───────┘\n(2 rows)\n"),
     "id  name  score\n--  ----  -----\n 1  Zoë     1.5\n 2  Bob       7\n\n2 rows selected.\n"])
-def test_tables_that_were_printed(tmp_path: Path, text: str) -> None:
+def test_printed_tables_are_read(tmp_path: Path, text: str) -> None:
     found = read(tmp_path, text, "data.txt")
     assert (found.names, found.rows, found.types) == (
         ["id", "name", "score"], ROWS, ["integer", "text", "double precision"])
@@ -152,7 +152,7 @@ def test_what_nothing_decides_is_asked_for(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("word", ["NA", "NULL", "\\N", "n/a", '""', "#N/A"])
-def test_words_for_no_value(tmp_path: Path, word: str) -> None:
+def test_common_words_for_no_value_become_null(tmp_path: Path, word: str) -> None:
     found = read(tmp_path, f"n,day\n5,2024-05-01\n{word},{word}\n7,2024-05-01\n")
     assert found.types == ["integer", "date"] and found.rows[1] == (None, None)
     stays = read(tmp_path, f"n,t\n5,x\n{word},{word}\n")
@@ -226,12 +226,12 @@ def test_errors_of_json_name_the_line(tmp_path: Path) -> None:
     '{"0": {"id": 1, "t": "a//b"}, "1": {"id": 2, "t": "c,]"}}',
     '[["id", "t"], [1, "a//b"], [2, "c,]"]]',
 ])
-def test_json_as_people_have_it(tmp_path: Path, data: str) -> None:
+def test_json_with_comments_and_trailing_commas_is_read(tmp_path: Path, data: str) -> None:
     found = read(tmp_path, data, "data.json")
     assert (found.names, found.types, found.rows) == (["id", "t"], ["integer", "text"], [(1, "a//b"), (2, "c,]")])
 
 
-def test_where_the_rows_are_in_json(tmp_path: Path) -> None:
+def test_the_rows_inside_a_json_document_are_found(tmp_path: Path) -> None:
     lists = '{"a": [{"id": 1}], "b": {"c": [{"id": 2}]}, "d": [{"id": 3}]}'
     found = read(tmp_path, lists, "data.json")
     assert found.names == ["a", "b", "d"] and "--sheet a or --sheet d takes" in found.notes
@@ -248,7 +248,7 @@ def test_where_the_rows_are_in_json(tmp_path: Path) -> None:
     assert found.types == ["double precision"] and found.rows == [("Infinity",), ("-Infinity",), (1,)]
 
 
-def test_workbooks_there_and_back(tmp_path: Path) -> None:
+def test_texts_survive_export_to_a_workbook_and_import(tmp_path: Path) -> None:
     texts = ["=1+1", "+49 30", "-1", "@SUM(A1)", "007", "Zoë", "http://x"]
     with phantomdb.open(tmp_path / "db") as db:
         db.sql("CREATE TABLE t (id int, body text, day date, at timestamp, price numeric(20,2), ok boolean)")
@@ -262,7 +262,7 @@ def test_workbooks_there_and_back(tmp_path: Path) -> None:
         assert db.sql("SELECT * FROM t").fetchall() == expected
 
 
-def test_an_index_of_pandas(tmp_path: Path) -> None:
+def test_an_index_of_pandas_becomes_a_column(tmp_path: Path) -> None:
     """Of keys that rise by one, Parquet has only the first."""
     frame = pd.DataFrame({"id": [1, 2], "name": ["a", "b"]}).set_index("id")
     frame.to_parquet(tmp_path / "x.parquet")

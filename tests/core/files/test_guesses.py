@@ -76,7 +76,7 @@ def test_a_last_row_with_one_value_is_no_footer(load: Any) -> None:
 
 
 @pytest.mark.parametrize("text", ['a,b\n1,"x,",\n3,y,\n', 'a,b\n1,"x,"\n3,y,,\n', 'a,b,\n1,"x,"\n3,y,\n'])
-def test_separators_at_the_ends_of_some_lines(load: Any, text: str) -> None:
+def test_trailing_separators_add_no_column(load: Any, text: str) -> None:
     assert load(text) == [(1, "x,"), (3, "y")]
 
 
@@ -85,13 +85,13 @@ def test_a_row_of_quotes_around_nothing_is_a_row(load: Any) -> None:
 
 
 @pytest.mark.parametrize(("mark", "quote", "header"), [(",", '"', ""), (",", '"', "id,v\n"), ("\t", "", "id\tv\n")])
-def test_long_cells_in_the_first_rows(load: Any, mark: str, quote: str, header: str) -> None:
+def test_long_cells_in_the_first_rows_are_read(load: Any, mark: str, quote: str, header: str) -> None:
     text = ("1 2,\n" if quote else "1 2, ") * 80_000 + "."
     assert load(f"{header}1{mark}{quote}{text}{quote}\n2{mark}x\n", header=bool(header)) == [(1, text), (2, "x")]
 
 
 @pytest.mark.parametrize("encoding", ["cp1252", "utf-16", "utf-8-sig"])
-def test_the_text_format_in_other_encodings(load: Any, encoding: str) -> None:
+def test_the_text_format_is_read_in_other_encodings(load: Any, encoding: str) -> None:
     load("größe\tn\n1\t2\n".encode(encoding), kind="text", header=True)
     assert load.db.sql("TABLE t").names == ("größe", "n")
 
@@ -104,7 +104,7 @@ def test_copy_names_the_encoding(load: Any, kind: str) -> None:
             load.db.sql(f"COPY t FROM ? (FORMAT {kind})", [load.file('{"v": "größe"}\n'.encode(encoding))])
 
 
-def test_escape_and_force_of_copy(load: Any) -> None:
+def test_copy_obeys_escape_and_force_options(load: Any) -> None:
     load.db.sql("CREATE TABLE t (a text, b text, c text)")
     load.db.sql("COPY t FROM ? (FORMAT csv, ESCAPE '!', FORCE_NULL (a, c), FORCE_NOT_NULL (b, c))",
                 [load.file('"",,""\n"x!"!!\\",y,\n')])

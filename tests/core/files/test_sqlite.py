@@ -78,7 +78,7 @@ def test_imported_constraints_are_enforced(moved: tuple[Any, str], statement: st
     assert raised.value.sqlstate == sqlstate
 
 
-def test_it_says_what_it_could_not_keep(moved: tuple[Any, str]) -> None:
+def test_import_reports_what_it_could_not_keep(moved: tuple[Any, str]) -> None:
     notes = [line for line in moved[1].splitlines() if line.startswith("note:")]
     for words in ("GLOB", "Author.odd is text", "Author.twice", "NOCASE", "of loan holds for new rows only", "titles",
                   "gone", "loose: the primary key is not kept", "empty texts become NULL"):
@@ -86,7 +86,7 @@ def test_it_says_what_it_could_not_keep(moved: tuple[Any, str]) -> None:
     assert len(notes) <= 10, notes
 
 
-def test_one_table_under_another_name_inside_a_transaction(load: Any, tmp_path: Path) -> None:
+def test_one_table_is_imported_under_another_name(load: Any, tmp_path: Path) -> None:
     with closing(sqlite3.connect(tmp_path / "old.db")) as old:
         old.executescript("CREATE TABLE node (id integer PRIMARY KEY, up REFERENCES node, n CHECK (typeof(n) <> ''));"
                           "INSERT INTO node VALUES (1, 1, 0)")

@@ -110,7 +110,7 @@ def test_containment_and_overlap_ignore_order(a: list[int | None], b: list[int |
     assert call("&&", (INTS, a), (INTS, b)) is overlaps
 
 
-def test_sets_of_floats_and_grids() -> None:
+def test_containment_handles_nan_and_nested_arrays() -> None:
     nan = float("nan")
     assert call("@>", (array(DOUBLE), [nan, 0.0]), (array(DOUBLE), [-0.0, nan])) is True
     assert call("@>", (GRID, [[1, 2], [3, 4]]), (GRID, [[4, 1]])) is True
@@ -128,7 +128,7 @@ def test_any_and_all_follow_three_valued_logic(operator: str, value: int | None,
     assert call(f"{operator} all", (INT, value), (INTS, items)) is all_
 
 
-def test_any_and_all_of_texts() -> None:
+def test_patterns_work_with_any_and_all() -> None:
     assert call("like any", (TEXT, "apple"), (TEXTS, ["b%", "a%"])) is True
     assert call("not like all", (TEXT, "apple"), (TEXTS, ["b%", "c%"])) is True
     assert call("ilike all", (TEXT, "Apple"), (TEXTS, ["a%", "b%"])) is False

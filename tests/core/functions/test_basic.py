@@ -164,7 +164,7 @@ class Till:
         return f"{name}={value} {is_local}"
 
 
-def test_what_the_session_says() -> None:
+def test_session_functions_tell_user_database_and_settings() -> None:
     with context.use(context.StatementContext(user="ann", database="shop", search_path=("app", "public"),
                                               configuration=Till())):
         assert call("current_user") == "ann" and call("current_database") == "shop" and call("current_schema") == "app"
@@ -178,7 +178,7 @@ def test_what_the_session_says() -> None:
             call("nextval", "s")
 
 
-def test_all_is_said_of_each_overload() -> None:
+def test_each_overload_has_a_summary_and_a_fitting_definition() -> None:
     """A summary for the table, and a definition that takes as many arguments as are declared."""
     for overload in registry.all_overloads():
         assert overload.summary, overload.name

@@ -38,7 +38,7 @@ def sql() -> Iterator[SqlSession]:
     ('{"a": null}', "$.a == null", [True]), ('{"a": 1}', '($.a == "x") is unknown', [True]),
     ('{"a": [1, 5]}', "$.a[*] ? (@ >= $least /* and */ && !(@ > 7))", [5]),
 ])
-def test_what_a_path_finds(sql: SqlSession, document: str, path: str, expected: list[Any]) -> None:
+def test_each_path_finds_postgresqls_values(sql: SqlSession, document: str, path: str, expected: list[Any]) -> None:
     found = sql.execute("SELECT jsonb_path_query_array($1::jsonb, $2, '{\"least\": 2}')", [document, path]).scalar()
     assert json.loads(json.dumps(found, default=float)) == expected
 
@@ -54,7 +54,7 @@ def test_wrong_paths_raise_their_errors(sql: SqlSession, document: str, path: st
         sql.execute("SELECT jsonb_path_query($1::jsonb, $2)", [document, path]).fetchall()
 
 
-def test_a_path_that_finds_too_much(sql: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_path_that_finds_too_much_is_refused(sql: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(paths, "MAX_WORK", 100_000)
     with pytest.raises(e.StatementTooComplex):
         sql.execute("SELECT jsonb_path_query($1::jsonb, $2)", ["[" * 60 + "]" * 60, "$" + ".**" * 20]).fetchall()

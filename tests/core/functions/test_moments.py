@@ -105,8 +105,8 @@ def test_negation_turns_each_part_of_an_interval() -> None:
     ((INTERVAL, "1 month"), "*", (DOUBLE, float("nan")), DatetimeOutOfRange),
     ((INTERVAL, "1 month"), "/", (DOUBLE, 0.0), DivisionByZero),
 ])
-def test_operators_out_of_range(left: tuple[Type, Any], operator: str, right: tuple[Type, Any],
-                                error: type[QueryError]) -> None:
+def test_results_out_of_range_are_refused(left: tuple[Type, Any], operator: str, right: tuple[Type, Any],
+                                          error: type[QueryError]) -> None:
     with pytest.raises(error):
         call(operator, left, right)
 
@@ -219,7 +219,7 @@ def test_date_trunc_cuts_to_each_unit(field: str, expected: str) -> None:
     assert call("date_trunc", (TEXT, field), (TIMESTAMPTZ, moment)) == read_timestamptz(expected + "+00")
 
 
-def test_date_trunc_in_a_zone() -> None:
+def test_date_trunc_cuts_in_the_given_zone() -> None:
     moment = (TIMESTAMPTZ, "2001-02-16 20:38:40+00")
     sydney = call("date_trunc", (TEXT, "day"), moment, (TEXT, "Australia/Sydney"))
     assert sydney == datetime(2001, 2, 16, 13, tzinfo=UTC)
@@ -240,7 +240,7 @@ def test_date_trunc_of_a_date_is_a_moment() -> None:
 @pytest.mark.parametrize(("field", "expected"), [
     ("hour", Interval(14, 3, 2 * 3_600_000_000)), ("day", Interval(14, 3, 0)), ("month", Interval(14, 0, 0)),
     ("quarter", Interval(12, 0, 0)), ("year", Interval(12, 0, 0)), ("decade", Interval(0, 0, 0))])
-def test_date_trunc_of_an_interval(field: str, expected: Interval) -> None:
+def test_date_trunc_cuts_an_interval(field: str, expected: Interval) -> None:
     assert call("date_trunc", (TEXT, field), (INTERVAL, "1 year 2 mons 3 days 02:47:33")) == expected
 
 
@@ -345,7 +345,7 @@ def test_constructors_make_moments_from_their_parts() -> None:
     ("make_time", (24, 0, 0.0)), ("make_time", (1, 60, 0.0)), ("make_time", (1, 0, float("nan"))),
     ("make_timestamp", (2013, 1, 1, 24, 0, 1.0)), ("make_interval", (2**31 - 1,)), ("to_timestamp", (float("inf"),)),
     ("to_timestamp", (float("nan"),)), ("to_timestamp", (1e15,))])
-def test_constructors_out_of_range(name: str, numbers: tuple[float, ...]) -> None:
+def test_constructors_refuse_parts_out_of_range(name: str, numbers: tuple[float, ...]) -> None:
     with pytest.raises(DatetimeOutOfRange):
         call(name, *((DOUBLE if isinstance(number, float) else INT, number) for number in numbers))
 
@@ -373,7 +373,7 @@ def test_interval_zone_has_no_days() -> None:
         call("at time zone", (TIMESTAMP, "2001-02-16 20:38:40"), (INTERVAL, "1 day"))
 
 
-def test_skipped_and_repeated_local_times() -> None:
+def test_skipped_and_repeated_local_times_resolve_as_in_postgresql() -> None:
     zone = zones.zone_of("America/New_York")
     assert zones.to_moment(datetime(2024, 3, 10, 2, 30), zone) == datetime(2024, 3, 10, 7, 30, tzinfo=UTC)
     assert zones.to_moment(datetime(2024, 11, 3, 1, 30), zone) == datetime(2024, 11, 3, 6, 30, tzinfo=UTC)
@@ -411,11 +411,11 @@ def test_all_moments_are_finite() -> None:
     ("\"year:\" YYYY \\\"q\\\"", "year: 2024 \"2\""),
     ("TMMonth", "June"), ("YYYYth", "2024th"), ("tz TZ OF TZH:TZM", "  +00 +00:00"),
 ])
-def test_to_char_of_a_timestamp(template: str, expected: str) -> None:
+def test_to_char_formats_a_timestamp(template: str, expected: str) -> None:
     assert call("to_char", (TIMESTAMP, "2024-06-05 22:18:15.123456"), (TEXT, template)) == expected
 
 
-def test_to_char_of_midnight() -> None:
+def test_to_char_writes_midnight_as_twelve() -> None:
     assert call("to_char", (TIMESTAMP, "2024-06-05 00:05"), (TEXT, "HH12 HH HH24 AM")) == "12 12 00 AM"
 
 
@@ -425,7 +425,7 @@ def test_to_char_of_a_moment_is_local() -> None:
             "18:18 EDT edt -04 -04:00")
 
 
-def test_to_char_of_intervals() -> None:
+def test_to_char_formats_intervals() -> None:
     assert call("to_char", (INTERVAL, "15 hours 2 minutes 12 seconds"), (TEXT, "HH24:MI:SS")) == "15:02:12"
     assert call("to_char", (INTERVAL, "3 years 2 months -50:00:00"), (TEXT, "YYYY MM HH24 HH12")) == "0003 02 -50 -02"
     assert call("to_char", (TIME, "10:05"), (TEXT, "HH12:MI")) == "10:05"
@@ -440,7 +440,7 @@ def test_to_char_of_intervals() -> None:
     ("0year 0 days  0hours", "0000 -001 00 -1 00 00 AM 12 00 00 00"),
     ("1year 1month 1day 1hours 1minute 1second", "0001 0001 01 01 01 01 AM 01 01 01 01"),
     ("-1year -1month -1day -1hours -1minute -1second", "-0001 -0002 -01 -02 -01 -1 AM -01 -01 -01 -01")])
-def test_to_char_of_intervals_in_iso_years(span: str, expected: str) -> None:
+def test_to_char_formats_intervals_in_iso_years(span: str, expected: str) -> None:
     template = "YYYY IYYY YY IY MM DD PM HH12 HH24 MI SS"
     assert call("to_char", (INTERVAL, span), (TEXT, template)) == expected
 
@@ -462,11 +462,11 @@ def test_to_char_of_intervals_in_iso_years(span: str, expected: str) -> None:
     ("9.99", "9.9EEEE", " 1.0e+01"),
     ("1234567.891", "FM9,999,999.00", "1,234,567.89"), ("-1234.5", "9G999D00S", "1,234.50-"),
 ])
-def test_to_char_of_numbers(number: str, template: str, expected: str) -> None:
+def test_to_char_formats_numerics(number: str, template: str, expected: str) -> None:
     assert call("to_char", (NUMERIC, Decimal(number)), (TEXT, template)) == expected
 
 
-def test_to_char_of_other_numbers() -> None:
+def test_to_char_formats_integers_and_floats() -> None:
     assert call("to_char", (INT, 125), (TEXT, "999")) == " 125"
     assert call("to_char", (DOUBLE, 125.8), (TEXT, "999D9")) == " 125.8"
     assert call("to_char", (REAL, 125.80000305175781), (TEXT, "999D9999999")) == " 125.800"
@@ -477,7 +477,7 @@ def test_to_char_of_other_numbers() -> None:
 
 @pytest.mark.parametrize("template", ["9.9.9", "9V9.9", "9.9V9", "SS9", "S9PR", "S9MI", "MI9S", "PR9", "9EEEE9",
                                       "FM9EEEE"])
-def test_templates_that_make_no_sense(template: str) -> None:
+def test_malformed_templates_are_refused(template: str) -> None:
     with pytest.raises(SyntaxFailure):
         call("to_char", (NUMERIC, Decimal(1)), (TEXT, template))
 

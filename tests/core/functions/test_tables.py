@@ -63,7 +63,7 @@ def test_generate_series_steps_through_moments() -> None:
     assert registry.resolve("generate_series", (DATE, DATE, INTERVAL)).result == TIMESTAMPTZ
 
 
-def test_days_of_the_session_zone() -> None:
+def test_a_series_of_days_follows_the_session_zone() -> None:
     start, stop = datetime(2024, 3, 9, 5, tzinfo=UTC), datetime(2024, 3, 11, 5, tzinfo=UTC)
     with context.use(context.StatementContext(timezone="America/New_York")):
         assert rows("generate_series", (TIMESTAMPTZ, start), (TIMESTAMPTZ, stop), (INTERVAL, Interval(0, 1))) == [

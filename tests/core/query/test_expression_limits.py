@@ -26,7 +26,7 @@ def call(name: str, *arguments: str) -> Any:
     return registry.resolve(name, [TEXT] * len(arguments)).overload.python(*arguments)
 
 
-def test_limit_of_one_match(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_match_beyond_its_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(expressions, "MATCH_SECONDS_MAX", 0.1)
     with pytest.raises(StatementTooComplex) as caught:
         call("~", TEXT_VALUE, PATTERN)
@@ -38,7 +38,7 @@ def test_limit_of_one_match(monkeypatch: pytest.MonkeyPatch) -> None:
             call(name, TEXT_VALUE, pattern, *arguments)
 
 
-def test_deadline_of_the_statement() -> None:
+def test_the_statements_deadline_stops_a_match() -> None:
     with context.use(context.StatementContext(cancellation=Cancellation(0.1))), pytest.raises(StatementTimeout):
         call("~", TEXT_VALUE, PATTERN)
 
@@ -60,6 +60,6 @@ def test_harmless_patterns_match() -> None:
 
 
 @pytest.mark.parametrize("pattern", ["^*", "$+", "a|^?"])
-def test_no_quantifier_of_a_constraint(pattern: str) -> None:
+def test_a_quantifier_behind_an_anchor_is_refused(pattern: str) -> None:
     with pytest.raises(InvalidRegularExpression):
         call("~", "a", pattern)

@@ -119,7 +119,7 @@ def test_applied_steps_turn_the_old_rows_into_the_new(before: list[int], after: 
         assert len(steps) <= 1                           # one row moved, not all others
 
 
-def test_only_who_is_concerned_reads(kept: phantomdb.Database) -> None:
+def test_a_commit_reruns_only_the_queries_that_it_concerns(kept: phantomdb.Database) -> None:
     """A commit costs a look at its rows, not a query for each subscription."""
     kept.sql("INSERT INTO item SELECT i, i, 'x' FROM generate_series(0, 99) AS g(i)")
     queries = [kept.live("SELECT a FROM item WHERE id = ?", (number,)) for number in range(100)]
@@ -152,7 +152,8 @@ ACTIONS = st.lists(st.tuples(st.sampled_from(["write", "take", "take", "open", "
 
 @settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
 @given(ACTIONS)
-def test_subscribers_of_one_query(kept: phantomdb.Database, actions: list[tuple[str, int, int]]) -> None:
+def test_all_subscribers_of_one_query_end_with_its_rows(kept: phantomdb.Database,
+                                                        actions: list[tuple[str, int, int]]) -> None:
     """However slow each is, and whoever comes and goes, each has what the query gives in the end."""
     text = "SELECT id, a FROM item WHERE a > ? ORDER BY a, id"
     kept.sql("DELETE FROM item")
@@ -219,7 +220,7 @@ def test_equal_queries_run_once(kept: phantomdb.Database, monkeypatch: pytest.Mo
         assert anew.next(30).rows == []
 
 
-def test_what_a_query_depends_on(kept: phantomdb.Database) -> None:
+def test_dependencies_name_tables_and_keys(kept: phantomdb.Database) -> None:
     session = kept.frontend("sql")
 
     def found(text: str, *parameters: Any) -> list[Any]:
@@ -304,7 +305,7 @@ def test_closing_ends_those_who_wait(kept: phantomdb.Database) -> None:
     closing.join()
 
 
-def test_garbage_that_holds_a_subscription(kept: phantomdb.Database) -> None:
+def test_collecting_a_subscription_does_not_deadlock(kept: phantomdb.Database) -> None:
     """It may be collected, and so closed, while its thread has the locks."""
     def forgotten() -> Iterator[Any]:
         with kept.live("SELECT * FROM item") as query, kept.changes() as stream:
@@ -340,7 +341,7 @@ def test_a_live_query_can_be_followed_by_asyncio(kept: phantomdb.Database) -> No
     assert asyncio.run(follow()) == [(), (("added", 0, None, (2,)),), (1, 2, "x")]
 
 
-def test_many_in_one_event_loop(kept: phantomdb.Database) -> None:
+def test_many_subscriptions_share_one_event_loop(kept: phantomdb.Database) -> None:
     """A few threads read for all; an error reaches each."""
     async def follow(number: int, readers: aio.Readers) -> int:
         seen = -1
@@ -370,7 +371,8 @@ def nothing_is_left() -> Iterator[None]:
     until(lambda: all(thread.name != "phantomdb-live" for thread in threading.enumerate()))
 
 
-def test_who_comes_while_the_thread_ends(kept: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_subscribing_while_the_thread_ends_starts_only_one(kept: phantomdb.Database,
+                                                           monkeypatch: pytest.MonkeyPatch) -> None:
     """A second thread would read the feed beside the new one, and hand out batches twice or out of order."""
     has_subscribers = live.ChangeHub._has_subscribers
     came: list[live.ChangeStream] = []

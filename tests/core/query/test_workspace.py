@@ -26,7 +26,7 @@ def unpack(data: bytes) -> tuple[int, bytes]:
 
 
 @given(ITEMS, st.sampled_from([0, 500, 2000, 1 << 20]), st.sampled_from([0, 2, 10_001]))
-def test_sorted_as_by_python(items: list[tuple[int, bytes]], memory_bytes: int, limit: int) -> None:
+def test_an_external_sort_equals_pythons(items: list[tuple[int, bytes]], memory_bytes: int, limit: int) -> None:
     """With runs of any length; equal ones stay in their order."""
     found = Workspace(memory_bytes).sort(items, lambda item: item[0], pack, unpack, limit)
     assert list(found) == sorted(items, key=lambda item: item[0])[:limit or None]

@@ -10,7 +10,7 @@ import phantomdb
 from phantomdb.core.errors import ClockWasAhead
 
 
-def test_a_clock_that_was_ahead(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_timestamps_grow_after_the_clock_is_put_back(monkeypatch: pytest.MonkeyPatch) -> None:
     """Commits go on from its latest time: a moment of today then says nothing about them, their timestamps do."""
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE item (id integer)")
@@ -30,7 +30,7 @@ def test_a_clock_that_was_ahead(monkeypatch: pytest.MonkeyPatch) -> None:
         assert db.sql(f"SELECT * FROM item AS OF SYSTEM TIME '{before}'").fetchall() == []
 
 
-def test_old_is_what_was_visible_long_ago() -> None:
+def test_retention_does_not_trust_the_machines_clock() -> None:
     """Whatever the machine's clock says."""
     with phantomdb.open(":memory:", retention_s=3600) as db:
         db.kv.put(b"a", b"1")

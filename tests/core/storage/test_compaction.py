@@ -411,7 +411,7 @@ def test_a_cancelled_compaction_leaves_no_files(shop: Shop) -> None:
     assert set(Path(shop.folder).iterdir()) == before
 
 
-def test_cancel_while_the_limiter_sleeps(shop: Shop) -> None:
+def test_cancel_wakes_a_sleeping_limiter(shop: Shop) -> None:
     cancel = Cancel()
     rows = [(b"%05d" % i, 1, PUT, bytes(100)) for i in range(5000)]
     memtable = shop.memtable(Data(rows))

@@ -13,7 +13,8 @@ ROWS = 5000
 
 
 @pytest.mark.parametrize("memtable_bytes", [16 << 20, 1 << 20])          # by the log; past it, as tables
-def test_a_commit_beyond_the_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, memtable_bytes: int) -> None:
+def test_a_commit_beyond_the_limit_ends_feeds_but_not_live_queries(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
+                                                                   memtable_bytes: int) -> None:
     monkeypatch.setattr(feed, "MOST_BATCH_BYTES", 300_000)
     with phantomdb.open(tmp_path / "db", memtable_bytes=memtable_bytes) as db:
         db.sql("CREATE TABLE item (id int PRIMARY KEY, name text)")

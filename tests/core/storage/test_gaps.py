@@ -73,7 +73,7 @@ def test_a_transaction_knows_its_own_gaps() -> None:
             assert len(list(txn.kv.scan())) == COUNT
 
 
-def test_a_load_into_a_gap() -> None:
+def test_rows_loaded_into_a_gap_are_seen() -> None:
     with opened() as db:
         emptied(db, range(COUNT))
         for _ in range(3):

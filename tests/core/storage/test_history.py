@@ -23,7 +23,7 @@ Opener = Callable[..., phantomdb.Database]
 # ---------------------------------------------------------------- the past
 
 
-def test_as_of_by_timestamp_moment_and_distance(opened: Opener) -> None:
+def test_as_of_takes_a_timestamp_a_moment_or_a_distance(opened: Opener) -> None:
     db = opened(retention_s=3600)
     for _ in range(2):                                           # in the memtable, then in tables
         timestamps = []
@@ -74,7 +74,7 @@ def test_a_moment_parts_what_came_before_from_what_came_after(opened: Opener) ->
         assert found.data == {"itemById": {"n": number}}
 
 
-def test_a_table_that_was_not_there_yet(opened: Opener) -> None:
+def test_a_table_is_unknown_before_its_creation(opened: Opener) -> None:
     db = opened(retention_s=3600)
     db.kv.put(b"a", b"1")
     moment = datetime.now(UTC).isoformat()
@@ -95,7 +95,7 @@ def test_moments_and_timestamps_are_inverse(microseconds: int) -> None:
         timestamp_of(datetime(1960, 1, 1, tzinfo=UTC))
 
 
-def test_too_old_a_snapshot(opened: Opener) -> None:
+def test_a_snapshot_beyond_retention_is_refused(opened: Opener) -> None:
     db = opened(retention_s=0)
     db.kv.put(b"a", b"1")
     old = db.timestamp

@@ -117,7 +117,7 @@ def test_a_function_that_was_slow_once_holds_its_reads_when_it_is_fast_again(
     assert len(tries) == 3 and rows(db) == [(1, 30), (2, 1)]
 
 
-def test_counters_under_statements_that_stand_alone(db: Any) -> None:
+def test_run_and_lone_statements_lose_no_increment(db: Any) -> None:
     """Each kind gets on, and nothing is lost."""
     stop, counts = threading.Event(), [0] * 4
 
@@ -145,7 +145,7 @@ def test_counters_under_statements_that_stand_alone(db: Any) -> None:
     assert rows(db)[0] == (1, sum(counts))
 
 
-def test_no_two_rest_on_what_the_other_changes(db: Any) -> None:
+def test_held_reads_prevent_write_skew(db: Any) -> None:
     """Write skew: of two rows one may be 0, and never both."""
     db.sql("UPDATE item SET n = 1")
 
@@ -166,7 +166,7 @@ def test_no_two_rest_on_what_the_other_changes(db: Any) -> None:
         list(pool.map(leave, (1, 2)))
 
 
-def test_two_that_would_wait_for_each_other(db: Any) -> None:
+def test_one_of_two_deadlocked_functions_runs_again(db: Any) -> None:
     """One of them begins anew."""
     def swap(first: int) -> None:
         def work(txn: Any) -> None:

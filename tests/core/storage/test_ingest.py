@@ -73,7 +73,7 @@ def test_all_pairs_appear_at_once(partitions: int) -> None:
         assert list(db.kv.scan(reverse=True)) == [*pairs, (b"other", b"1")][::-1]
 
 
-def test_a_mapping_buffers_and_nothing_at_all() -> None:
+def test_ingest_takes_mappings_buffers_and_no_pairs() -> None:
     with opened(MemoryFileSystem()) as db:
         before = db.timestamp
         assert db.ingest([]) == 0
@@ -102,7 +102,7 @@ def test_history_tells_one_moment(partitions: int) -> None:
 
 @pytest.mark.parametrize("flushed", [True, False])
 @PARTITIONS
-def test_newer_than_all_before_and_older_than_all_after(partitions: int, flushed: bool) -> None:
+def test_an_ingest_is_ordered_between_the_commits_around_it(partitions: int, flushed: bool) -> None:
     disk = MemoryFileSystem()
     with opened(disk, partitions=partitions) as db:
         for number in range(100):
@@ -320,7 +320,7 @@ def test_a_transaction_that_read_before_conflicts() -> None:
         stranger.commit()
 
 
-def test_two_at_a_time() -> None:
+def test_two_concurrent_ingests_both_arrive() -> None:
     with opened(MemoryFileSystem()) as db:
         threads = [threading.Thread(target=db.ingest, args=([(b"%d-%04d" % (which, number), b"x")
                                                              for number in range(300)],)) for which in range(4)]
@@ -407,7 +407,7 @@ def test_a_slow_feed_still_gets_what_was_overwritten_since() -> None:
         assert [len(batch.changes) for batch in found] == [50, 50, *[1] * 51]
 
 
-def test_a_feed_from_before_after_opening_again() -> None:
+def test_a_feed_sees_an_ingest_after_reopening() -> None:
     disk = MemoryFileSystem()
     with opened(disk, retention_s=60) as db:
         db.kv.put(b"a", b"1")

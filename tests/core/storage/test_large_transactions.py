@@ -39,7 +39,7 @@ def fill(txn: Any, numbers: range, value: bytes = b"new") -> None:
 
 
 @PARTITIONS
-def test_all_is_there_at_once(partitions: int) -> None:
+def test_a_large_transaction_appears_at_once(partitions: int) -> None:
     disk = MemoryFileSystem()
     expected = {key(number): b"new" for number in range(COUNT)}
     with opened(disk, partitions=partitions) as db:
@@ -99,7 +99,7 @@ def test_savepoints_undo_large_writes() -> None:
         assert db.kv.get(key(7)) == b"second"
 
 
-def test_a_range_that_is_deleted() -> None:
+def test_a_large_transaction_deletes_a_range() -> None:
     with opened() as db:
         db.kv.write([(key(number), b"old") for number in range(3000)])
         with db.transaction() as txn:
@@ -130,7 +130,7 @@ def test_a_large_transaction_is_refused_on_a_conflict(isolation: Any) -> None:
         assert len(list(db.kv.scan())) == COUNT + 1
 
 
-def test_statements_at_read_committed() -> None:
+def test_large_statements_work_at_read_committed() -> None:
     with opened() as db:
         db.sql("CREATE TABLE visit (id integer PRIMARY KEY, page integer)")
         db.sql("CREATE INDEX ON visit (page)")

@@ -86,7 +86,7 @@ def rewrite(file_system: BridgedFileSystem, path: str, data: bytes) -> None:
 
 # ------------------------------------------------------------------ plain use
 
-def test_a_new_database_on_a_real_disk(tmp_path: Path) -> None:
+def test_a_new_database_is_created_on_a_real_disk(tmp_path: Path) -> None:
     files = PosixFileSystem()
     assert not database_exists(files, tmp_path)
     manifest, tree = Manifest.create(files, tmp_path, OPTIONS, 3)
@@ -267,7 +267,7 @@ def crash_cases() -> list[int]:
 
 @pytest.mark.parametrize("step", crash_cases())
 @pytest.mark.parametrize("mode", ["lost", "kept", "torn"])
-def test_a_crash_at_every_step(step: int, mode: Literal["lost", "kept", "torn"]) -> None:
+def test_a_crash_at_any_step_leaves_a_whole_tree(step: int, mode: Literal["lost", "kept", "torn"]) -> None:
     disk, files = new_disk()
 
     def cut(number: int, _operation: str, _path: str) -> None:
@@ -421,7 +421,7 @@ def test_a_flipped_bit_anywhere_is_found() -> None:
             assert reopened(files) == trees[-2]
 
 
-def test_a_manifest_without_its_first_record() -> None:
+def test_a_manifest_without_its_first_record_is_corruption() -> None:
     files, path, data, _, ends = written()
     for size in (0, 7, module.HEADER_BYTES - 1, module.HEADER_BYTES, ends[0] - 1):
         rewrite(files, path, data[:size])
@@ -450,7 +450,7 @@ TABLE: dict[str, Any] = json.loads(json.dumps(encode_edit(Edit(added=(table(50),
         {"value_files": [1]}, {"entry_count": None}, {"new": 1})),
     json.dumps({"edit": {"added": [{name: value for name, value in TABLE.items() if name != "level"}]}}).encode(),
 ], ids=range(34))
-def test_records_that_make_no_sense(content: bytes) -> None:
+def test_malformed_records_are_corruption(content: bytes) -> None:
     files, path, data, _, _ = written()
     rewrite(files, path, data + record(content))
     with pytest.raises(CorruptionError) as caught:
@@ -472,7 +472,7 @@ def test_keys_beyond_the_longest_are_corruption(extra: int, fits: bool) -> None:
 
 @pytest.mark.parametrize("change", [{"partitions": 0}, {"partitions": 257}, {"levels": 1}, {"levels": 17},
                                     {"database_id": 5}, {"tree": []}, {"colour": 1}])
-def test_snapshots_that_make_no_sense(change: dict[str, Any]) -> None:
+def test_malformed_snapshots_are_corruption(change: dict[str, Any]) -> None:
     files, path, data, _, ends = written()
     content = json.loads(data[module.HEADER_BYTES + module.RECORD_HEADER_BYTES:ends[0]])
     content["snapshot"] |= change
@@ -481,7 +481,7 @@ def test_snapshots_that_make_no_sense(change: dict[str, Any]) -> None:
         reopened(files)
 
 
-def test_records_over_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_record_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     files, path, data, trees, ends = written()
     largest = max(len(encoded) for encoded in (data[ends[i]:ends[i + 1]] for i in range(len(ends) - 1)))
     monkeypatch.setattr(limits, "MAX_MANIFEST_RECORD_BYTES", largest - module.RECORD_HEADER_BYTES)

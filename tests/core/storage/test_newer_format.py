@@ -21,7 +21,7 @@ def format_of(folder: Path) -> str:
 
 
 @pytest.mark.parametrize("text", NEWER)
-def test_it_raises_the_format_of_the_folder_and_its_copies(tmp_path: Path, text: str) -> None:
+def test_a_newer_definition_raises_the_format_of_folder_and_copies(tmp_path: Path, text: str) -> None:
     with phantomdb.open(tmp_path / "db", durability="none") as db:
         db.store.is_finalized = lambda: False
         db.sql(OLD)

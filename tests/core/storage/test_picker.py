@@ -243,7 +243,7 @@ def test_merges_come_before_rewrites() -> None:
     assert picked(*wide_tree(), collect={40}, horizon_ts=99).kind == "level"
 
 
-def test_value_files_worth_collecting() -> None:
+def test_value_files_with_much_garbage_are_collected() -> None:
     files = [ValueFileMeta(1, 100, 50), ValueFileMeta(2, 100, 51), ValueFileMeta(3, 0, 0), ValueFileMeta(4, 5, 5)]
     assert value_files_to_collect(files) == {2, 4}
     assert value_files_to_collect(files, before=4) == {2}
@@ -544,12 +544,12 @@ def uniform_fill() -> Simulation:
     return world
 
 
-def test_write_amplification_of_a_uniform_fill(uniform_fill: Simulation) -> None:
+def test_write_amplification_of_a_uniform_fill_is_bounded(uniform_fill: Simulation) -> None:
     assert 2 < uniform_fill.written_bytes / uniform_fill.flushed_bytes < 12
     uniform_fill.check_reads()
 
 
-def test_space_amplification_of_a_uniform_fill(uniform_fill: Simulation) -> None:
+def test_space_amplification_of_a_uniform_fill_is_bounded(uniform_fill: Simulation) -> None:
     assert space_amplification(uniform_fill.levels) < 1.2
 
 

@@ -161,7 +161,7 @@ def test_what_whole_records_of_the_manifest_say_is_not_forgotten() -> None:
     assert found == {b"ingested": b"new", b"last": b"1"}
 
 
-def test_several_files_damaged_at_once() -> None:
+def test_several_damaged_files_are_repaired_at_once() -> None:
     disk, state = build(4)
     for kind in (".table", ".values", ".log", "MANIFEST"):
         for name in files_of(disk, kind)[:2]:
@@ -265,7 +265,7 @@ def test_blocks_are_found_without_footer_or_lengths(count: int) -> None:
         assert not table.has_all_tombstones
 
 
-def test_one_damaged_block_without_lengths() -> None:
+def test_one_damaged_block_without_lengths_loses_only_its_entries() -> None:
     disk, entries = table_bytes()
     data = bytearray(read(disk, "/t"))[:-96]
     data[1000] ^= 1

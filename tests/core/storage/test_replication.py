@@ -40,7 +40,7 @@ def test_a_commit_is_visible_and_answered_once_a_majority_has_it() -> None:
     node.close()
 
 
-def test_commits_wake_who_is_to_send_them() -> None:
+def test_commits_wake_the_sender() -> None:
     node = Node()
     node.lead(1)
     fd = os.eventfd(0, os.EFD_NONBLOCK)
@@ -412,7 +412,7 @@ def test_a_full_disk_leaves_what_cannot_be_cut() -> None:
     node.close()
 
 
-def test_who_has_written_can_wait_for_it_on_another_node() -> None:
+def test_a_writer_can_wait_for_its_commit_on_another_node() -> None:
     leader, follower = Node(), Node()
     leader.lead(1)
     leader.put(b"a", b"1")

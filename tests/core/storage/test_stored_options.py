@@ -52,7 +52,7 @@ def test_compaction_without_options_keeps_the_history(tmp_path: Path) -> None:
         assert db.kv.snapshot(then).get(b"price") == b"10"
 
 
-def test_copies_and_commands_keep_them(tmp_path: Path) -> None:
+def test_copies_and_commands_keep_stored_options(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "data", **NAMED) as db:
         db.kv.put(b"a", b"1")
         restore_as_of(db, tmp_path / "earlier", db.timestamp)

@@ -90,7 +90,7 @@ def test_own_writes_leaves_out_what_was_rolled_back(db: phantomdb.Database) -> N
         assert txn.kv.own_writes() == [(b"a", b"stays")]
 
 
-def test_a_savepoint_in_a_transaction_that_ended(db: phantomdb.Database) -> None:
+def test_a_savepoint_passes_errors_on_after_its_transaction_ended(db: phantomdb.Database) -> None:
     txn = db.transaction()
     with pytest.raises(KeyError), txn.savepoint():
         txn.rollback()

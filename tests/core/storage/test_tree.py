@@ -65,14 +65,14 @@ def test_a_move_is_removal_and_addition_at_once() -> None:
     (Edit(removed_value_files=(9,)), "value file 9"),
     (Edit(value_garbage=((8, 101),)), "101 bytes of garbage in 100"),
 ])
-def test_edits_that_do_not_fit(edit: Edit, message: str) -> None:
+def test_edits_that_do_not_fit_are_corruption(edit: Edit, message: str) -> None:
     tree = Tree.empty(1, 3).apply(Edit(added=(table(1),), added_value_files=(ValueFileMeta(8, 100),)))
     with pytest.raises(CorruptionError, match=message):
         tree.apply(edit)
 
 
 @pytest.mark.parametrize("bounds", [{"smallest": "b", "largest": "a"}, {"min_ts": 5, "max_ts": 4}])
-def test_tables_that_end_before_they_begin(bounds: dict[str, Any]) -> None:
+def test_tables_that_end_before_they_begin_are_corruption(bounds: dict[str, Any]) -> None:
     with pytest.raises(CorruptionError, match="table 1"):
         table(1, **bounds)
 
@@ -122,7 +122,7 @@ def test_overlapping_finds_what_a_plain_search_finds(keys: list[str], one: str, 
 
 
 @given(st.lists(st.tuples(st.integers(1, 12), st.integers(0, 1), st.integers(0, 3), st.booleans()), max_size=40))
-def test_edits_against_a_dictionary(steps: list[tuple[int, int, int, bool]]) -> None:
+def test_any_edits_equal_a_dictionary(steps: list[tuple[int, int, int, bool]]) -> None:
     """Tables of one key each, its number: any set of them is a tree."""
     tree, model = Tree.empty(2, 4), dict[int, TableMeta]()
     for number, partition, level, remove in steps:

@@ -35,7 +35,7 @@ class Color(enum.Enum):
     ("SELECT i.idd FROM item i", '"id"'), ("INSERT INTO item (idd) VALUES (1)", '"id"'),
     ("SELECT year(now())", "extract("),
     ("SELECT * FROM items", '"item"'), ("SELECT idd FROM item", '"id"')])
-def test_what_to_write_instead(text: str, hint: str) -> None:
+def test_foreign_syntax_gets_a_hint(text: str, hint: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE item (id integer)")
         with pytest.raises(phantomdb.PhantomError) as caught:
@@ -52,7 +52,7 @@ def test_what_to_write_instead(text: str, hint: str) -> None:
     (lambda db: db.sql("SELECT 1").df, "pandas()"),
     (lambda db: phantomdb.dbapi.connect(db).executescript, "several statements"),
     (lambda db: setattr(phantomdb.dbapi.connect(db), "row_factory", dict), "description")])
-def test_where_a_name_of_another_library_is(look: Any, hint: str) -> None:
+def test_a_method_of_another_library_gets_a_hint(look: Any, hint: str) -> None:
     with phantomdb.open(":memory:") as db:
         with pytest.raises(AttributeError) as caught:
             look(db)
@@ -61,7 +61,7 @@ def test_where_a_name_of_another_library_is(look: Any, hint: str) -> None:
             db.sql("SELECT ?", 1)
 
 
-def test_values_that_are_no_parameters() -> None:
+def test_unfit_parameters_get_a_hint() -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE item (id integer, name text)")
         for value, hint in (({1}, "list() of it"), (Path("a"), "str() of it"), (Color.RED, "its value"),
@@ -110,7 +110,7 @@ def test_a_file_is_no_database(tmp_path: Path) -> None:
         phantomdb.open(tmp_path / "shop.db")
 
 
-def test_numbers_of_numpy_in_documents() -> None:
+def test_documents_take_numbers_of_numpy() -> None:
     with phantomdb.open(":memory:") as db:
         item = db.collection("item")
         item.insert_one({"_id": np.int64(1), "a": [np.float32(0.5), np.bool_(True)], "b": np.arange(2), "c": pd.NA,
@@ -129,7 +129,7 @@ def test_names_of_others_are_not_offered() -> None:
             assert name not in dir(thing) and not hasattr(thing, name)
 
 
-def test_what_to_do_where_the_database_is_open(tmp_path: Path) -> None:
+def test_a_locked_database_hints_at_connect(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path):
         other = f"import phantomdb; phantomdb.open({str(tmp_path)!r})"
         done = subprocess.run([sys.executable, "-c", other], capture_output=True, text=True, check=False)

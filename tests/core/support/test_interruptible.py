@@ -59,7 +59,7 @@ def test_ctrl_c_ends_a_function_over_few_rows() -> None:
             db.sql(query.format("pg_sleep(0.05)")).fetchall()
 
 
-def test_calls_of_a_handler(alarm: None) -> None:
+def test_a_signal_handler_may_make_a_call_of_its_own(alarm: None) -> None:
     """The handler of a signal may make such a call while another one waits, and a failure is the call's own."""
     del alarm
     seen = []
@@ -89,7 +89,7 @@ sys.exit(3)
     assert (done.returncode, done.stderr) == (3, b"")
 
 
-def test_a_signal_as_the_call_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_signal_at_the_end_of_a_call_does_not_hang_it(monkeypatch: pytest.MonkeyPatch) -> None:
     """The lock was taken, and nobody gives it back: it is not to be waited for again."""
     stops: list[None] = []
 

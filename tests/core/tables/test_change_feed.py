@@ -33,7 +33,7 @@ def seen(db: phantomdb.Database, *tables: str, since: int | None = None) -> list
 
 
 @pytest.mark.parametrize("is_flushed", [False, True])
-def test_rows_that_come_change_and_go(kept: phantomdb.Database, is_flushed: bool) -> None:
+def test_a_change_has_its_old_and_new_row(kept: phantomdb.Database, is_flushed: bool) -> None:
     start = kept.timestamp
     kept.sql("INSERT INTO item VALUES (1, 10), (2, 20)")
     kept.sql("UPDATE item SET a = 11 WHERE id = 1")
@@ -80,7 +80,7 @@ def test_a_feed_delivers_only_the_chosen_tables(kept: phantomdb.Database) -> Non
         kept.changes(["other"])
 
 
-def test_definitions_of_their_moment(kept: phantomdb.Database) -> None:
+def test_changes_are_decoded_by_the_definitions_of_their_moment(kept: phantomdb.Database) -> None:
     start = kept.timestamp
     kept.sql("INSERT INTO item VALUES (1, 10)")
     kept.sql("ALTER TABLE item ADD COLUMN b text DEFAULT 'x'")
@@ -98,7 +98,7 @@ def test_definitions_of_their_moment(kept: phantomdb.Database) -> None:
 
 
 @pytest.mark.parametrize("is_flushed", [False, True])
-def test_all_rows_at_once(kept: phantomdb.Database, is_flushed: bool) -> None:
+def test_truncate_rewrite_and_drop_come_as_one_change(kept: phantomdb.Database, is_flushed: bool) -> None:
     kept.sql("INSERT INTO item VALUES (1, 10), (2, 20)")
     start = kept.timestamp
     with kept.transaction() as txn:
@@ -130,7 +130,7 @@ def test_expired_rows_go_with_the_sweep(kept: phantomdb.Database) -> None:
     assert isinstance(old["seen"], datetime.datetime)
 
 
-def test_live_from_the_call_on(kept: phantomdb.Database) -> None:
+def test_a_feed_misses_nothing_after_its_start(kept: phantomdb.Database) -> None:
     """Nothing that is committed after changes() was called is missing, also by threads, also while definitions
     change."""
     feed = kept.changes(["item"], timeout_s=30)
@@ -184,7 +184,7 @@ def test_a_feed_keeps_what_it_needs(opened: Any) -> None:
     assert list(feed) == []
 
 
-def test_a_token_that_is_too_old(opened: Any) -> None:
+def test_a_token_that_is_too_old_is_refused(opened: Any) -> None:
     db = opened(retention_s=0)
     db.sql("CREATE TABLE item (id int PRIMARY KEY, a int)")
     start = db.timestamp

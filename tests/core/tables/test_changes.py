@@ -37,7 +37,7 @@ def rows(sql: SqlSession, text: str, *parameters: Any) -> list[tuple[Any, ...]]:
     return sql.execute(text, parameters).fetchall()
 
 
-def test_a_key_that_comes_again_after_many_in_order(sql: SqlSession) -> None:
+def test_a_duplicate_after_many_ordered_keys_is_found(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE t (id integer PRIMARY KEY, n integer)")
     with pytest.raises(UniqueViolation):
         sql.execute("INSERT INTO t SELECT CASE i WHEN 100 THEN 50 ELSE i END, i FROM generate_series(1, 100) i")
@@ -84,7 +84,7 @@ def test_on_conflict_with_one_key_leaves_the_others_errors(sql: SqlSession) -> N
     ("integer[]", [[1, 2], [], [3, None], None, [4]]), ("bigint[]", [[1 << 40], [1], [], [1 << 41, 2]]),
     ("text[]", [["a"], [], ["b", None], ["c"]]), ("bytea", [b"a", bytearray(b"b")]),
     ("interval", [datetime.timedelta(1), datetime.timedelta(seconds=3), Interval(1), None])])
-def test_parameters_that_their_class_does_not_describe(sql: SqlSession, type_: str, values: list[Any]) -> None:
+def test_parameters_are_checked_beyond_their_class(sql: SqlSession, type_: str, values: list[Any]) -> None:
     sql.execute(f"CREATE TABLE t (id integer PRIMARY KEY, a {type_}, b {type_})")
     for number, value in enumerate(values * 2):
         sql.execute("INSERT INTO t (id, a) VALUES (?, ?)", (number, value))
@@ -109,7 +109,7 @@ def test_a_deferred_orphan_is_found_after_its_key_has_changed(sql: SqlSession) -
         sql.execute("COMMIT")
 
 
-def test_keys_of_padded_text(sql: SqlSession) -> None:
+def test_padded_keys_are_compared_without_blanks(sql: SqlSession) -> None:
     sql.execute("""CREATE TABLE parent (id char(4) PRIMARY KEY);
                    CREATE TABLE child (id char(2) PRIMARY KEY, parent char(3) REFERENCES parent ON UPDATE CASCADE);
                    CREATE INDEX ON child (parent);

@@ -96,7 +96,7 @@ def test_each_action_changes_the_children_as_declared(house: House, is_indexed: 
     check(house, parent, child)
 
 
-def test_the_default_may_be_what_went(house: House) -> None:
+def test_set_default_cannot_point_to_the_deleted_parent(house: House) -> None:
     parent, child = family(house, on_delete=Action.SET_DEFAULT)
     house.insert(child, (1, 0))
     with pytest.raises(ForeignKeyViolation, match="update or delete"):
@@ -104,7 +104,7 @@ def test_the_default_may_be_what_went(house: House) -> None:
     assert len(house.rows(parent)) == 3
 
 
-def test_set_null_meets_not_null(house: House) -> None:
+def test_set_null_is_refused_by_not_null(house: House) -> None:
     parent = house.table("p", {"id": INT}, key=["id"])
     child = house.table("c", {"id": INT, "p": {"type": INT, "is_nullable": False}},
                         ForeignKeyDefinition(("p",), parent, on_delete=Action.SET_NULL), key=["id"])
@@ -114,7 +114,7 @@ def test_set_null_meets_not_null(house: House) -> None:
         house.delete(parent)
 
 
-def test_a_tree_in_one_table(house: House) -> None:
+def test_a_foreign_key_may_point_to_its_own_table(house: House) -> None:
     tree = house.table("tree", {"id": INT, "up": INT}, ForeignKeyDefinition(("up",), SELF, on_delete=Action.CASCADE),
                        key=["id"])
     house.insert(tree, (3, 2), (2, 1), (1, None), (4, 4), (5, 1))      # children before parents, and a loop
@@ -136,7 +136,7 @@ def test_all_rows_of_a_tree_may_go_at_once(house: House) -> None:
     house.delete(tree)
 
 
-def test_cascades_through_a_cycle_of_tables(house: House) -> None:
+def test_cascades_end_in_a_cycle_of_tables(house: House) -> None:
     from phantomdb.core.catalog import constraints
     one = house.table("one", {"id": INT, "other": INT}, key=["id"])
     two = house.table("two", {"id": INT, "other": INT},
@@ -152,7 +152,7 @@ def test_cascades_through_a_cycle_of_tables(house: House) -> None:
     assert (house.rows(one), house.rows(two)) == ([(3, None)], [(4, 3)])
 
 
-def test_two_keys_to_one_parent(house: House) -> None:
+def test_two_keys_to_one_parent_both_act(house: House) -> None:
     parent = house.table("p", {"id": INT}, key=["id"])
     child = house.table("c", {"id": INT, "a": INT, "b": INT},
                         ForeignKeyDefinition(("a",), parent, on_update=Action.CASCADE, on_delete=Action.SET_NULL),
@@ -166,7 +166,7 @@ def test_two_keys_to_one_parent(house: House) -> None:
     assert house.rows(child) == [(2, None, 20), (4, 30, 30)]
 
 
-def test_keys_of_other_types_and_orders(house: House) -> None:
+def test_keys_of_other_types_and_orders_find_their_parent(house: House) -> None:
     parent = house.table("p", {"id": INT, "a": NUMERIC, "b": TEXT}, KeyDefinition(("b", "a")), key=["id"])
     child = house.table("c", {"id": INT, "x": INT, "y": TEXT},
                         ForeignKeyDefinition(("x", "y"), parent, ("a", "b"), on_update=Action.CASCADE,
@@ -182,7 +182,7 @@ def test_keys_of_other_types_and_orders(house: House) -> None:
     assert house.rows(child) == [(2, None, "nobody")]
 
 
-def test_a_value_that_no_parent_can_have(house: House) -> None:
+def test_a_value_that_no_parent_can_have_is_refused(house: House) -> None:
     parent = house.table("p", {"f": DOUBLE}, key=["f"])
     child = house.table("c", {"id": INT, "n": NUMERIC}, ForeignKeyDefinition(("n",), parent), key=["id"])
     house.insert(parent, (2.5,))
@@ -258,7 +258,7 @@ def test_what_is_checked_early_is_checked_again_after_a_savepoint(house: House) 
 
 
 @pytest.mark.parametrize("is_deferred", [True, False])
-def test_a_deferred_unique_key(house: House, is_deferred: bool) -> None:
+def test_a_deferred_unique_key_allows_duplicates_until_commit(house: House, is_deferred: bool) -> None:
     table = house.table("t", {"id": INT, "a": INT}, KeyDefinition(("a",), is_deferrable=True, is_deferred=is_deferred),
                         key=["id"])
     house.insert(table, (1, 1), (2, 2))
@@ -352,7 +352,7 @@ def test_foreign_keys_hold_under_concurrent_writers(house: House) -> None:
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
-def test_a_child_that_comes_while_its_parent_goes(house: House, isolation: Any) -> None:
+def test_an_insert_conflicts_with_the_deletion_of_its_parent(house: House, isolation: Any) -> None:
     parent, child = family(house)
     with pytest.raises(RetryableConflict), house.work(isolation=isolation) as made:
         for row_key, row in list(made.rows.scan(made.rows.layout(parent))):
@@ -363,7 +363,7 @@ def test_a_child_that_comes_while_its_parent_goes(house: House, isolation: Any) 
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
-def test_a_parent_that_goes_while_a_child_comes(house: House, isolation: Any) -> None:
+def test_a_delete_conflicts_with_the_insertion_of_a_child(house: House, isolation: Any) -> None:
     parent, child = family(house)
     with pytest.raises(RetryableConflict), house.work(isolation=isolation) as made:
         made.writer(child).insert((40, 0))

@@ -106,7 +106,7 @@ def test_definitions_change_while_a_reader_is_open(opened: Any) -> None:
     assert len(db.sql("SELECT * FROM t").fetchall()[0]) == 41
 
 
-def test_as_of_before_the_window(items: phantomdb.Database) -> None:
+def test_as_of_before_the_retention_window_is_refused(items: phantomdb.Database) -> None:
     """No transaction holds the moment: it is told, and never answered with another catalog."""
     moment = items.timestamp
     items.sql("ALTER TABLE item ADD COLUMN b int")
@@ -193,7 +193,7 @@ def test_a_dropped_index_gives_its_space_back(opened: Any) -> None:
     assert row_count(db) == 2000
 
 
-def test_a_drop_that_is_rolled_back(items: phantomdb.Database) -> None:
+def test_a_rolled_back_drop_keeps_the_rows(items: phantomdb.Database) -> None:
     for statements in itertools.product(["DROP TABLE item", "TRUNCATE item"], ["ROLLBACK TO s", "ROLLBACK"]):
         for statement in ("BEGIN", "SAVEPOINT s", *statements):
             items.sql(statement)
@@ -247,7 +247,7 @@ def test_ids_are_not_given_out_again() -> None:
     db.close()
 
 
-def test_what_a_dropped_table_leaves_in_the_catalog(items: phantomdb.Database) -> None:
+def test_a_dropped_table_leaves_nothing_in_the_catalog(items: phantomdb.Database) -> None:
     keys = KeySpace(items.store.engine, CATALOG_PREFIX)
     items.sql("DROP TABLE item")
     before = dict(keys.scan())

@@ -43,7 +43,7 @@ def test_fields_are_inferred_from_documents() -> None:
         "lines": ("jsonb[]", {"a": "bigint", "b": "text"}), "mixed": "any", "total": "numeric", "lists": "bigint[][]"}
 
 
-def test_of_a_validator_and_documents() -> None:
+def test_declared_fields_come_before_inferred_ones() -> None:
     schema = {"required": ["name", "age"], "properties": {
         "code": {"bsonType": ["int", "null"]}, "name": {"bsonType": "string"}, "age": {"type": "number"},
         "at": {"bsonType": "object", "properties": {"city": {"type": "string"}}},
@@ -104,7 +104,7 @@ def fields(sql: SqlSession, name: str) -> KnownFields:
     return sql.session.engine.fields.of(table, sql.session.rows)
 
 
-def test_of_a_strict_table(sql: SqlSession) -> None:
+def test_the_fields_of_a_strict_table_are_its_columns(sql: SqlSession) -> None:
     assert [(field.name, str(field.type), field.is_required) for field in fields(sql, "t")] == [
         ("id", "integer", True), ("a", "text", True), ("b", "numeric", False)]
 
@@ -130,7 +130,7 @@ def test_a_transaction_sees_what_it_wrote(sql: SqlSession) -> None:
     sql.execute("ROLLBACK")
 
 
-def test_an_id_that_stands_in_the_document_too(sql: SqlSession) -> None:
+def test_an_id_that_stands_in_the_document_too_is_one_field(sql: SqlSession) -> None:
     sql.execute("INSERT INTO c (_id, a) VALUES (1.5, 1)")
     assert [field.name for field in fields(sql, "c")] == ["_id", "a"]
     assert sql.execute("SELECT _doc FROM c WHERE _id = 1.5").scalar() == {"a": 1, "_id": 1.5}

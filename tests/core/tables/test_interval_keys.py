@@ -21,7 +21,7 @@ INTERVALS = st.builds(Interval, INT32, INT32, st.one_of(
 
 
 @given(INTERVALS, INTERVALS, st.integers(-70, 70), st.integers(-2000, 2000))
-def test_equal_ones_stand_side_by_side(value: Interval, other: Interval, months: int, days: int) -> None:
+def test_equal_intervals_stand_side_by_side(value: Interval, other: Interval, months: int, days: int) -> None:
     first, last = equal_intervals(value)
     assert interval_key(first) == interval_key(last) == interval_key(value)
     low, high = CODEC.encode((first,)), CODEC.encode((last,))
@@ -71,7 +71,7 @@ def test_an_index_is_used(database: phantomdb.Database) -> None:
 @pytest.mark.parametrize("table", [
     "(took interval PRIMARY KEY, n integer)", "(took interval UNIQUE, n integer)",
 ])
-def test_equal_ones_are_not_unique(table: str) -> None:
+def test_equal_intervals_violate_a_unique_index(table: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql(f"CREATE TABLE plan {table}; INSERT INTO plan VALUES ('1 day', 1), ('1 month', 2)")
         for statement in ("INSERT INTO plan VALUES ('24 hours', 3)", "UPDATE plan SET took = '24:00' WHERE n = 2",
@@ -86,7 +86,7 @@ def test_equal_ones_are_not_unique(table: str) -> None:
         assert db.sql("SELECT n FROM plan WHERE took = '1 day'").fetchall() == [(8,)]
 
 
-def test_a_unique_index_on_rows_with_equal_ones() -> None:
+def test_a_unique_index_over_equal_intervals_is_refused() -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE job (took interval); INSERT INTO job VALUES ('1 day'), ('24 hours')")
         with pytest.raises(UniqueViolation):

@@ -170,7 +170,7 @@ def test_a_build_that_fails_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> N
         house.check(table)
 
 
-def test_closing_in_the_middle_of_a_build(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_closing_interrupts_a_build_and_opening_resumes_it(monkeypatch: pytest.MonkeyPatch) -> None:
     """The thread ends after the batch under way; the next opening goes on."""
     monkeypatch.setattr(work, "BATCH_ROWS", 1)
     disk = MemoryFileSystem()
@@ -303,7 +303,7 @@ def test_only_moments_make_a_document_expire(house: House, type_: Type, convert:
     check_days(house, table, len(others) + 1)
 
 
-def test_many_rows_in_small_transactions(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_many_rows_are_swept_in_small_transactions(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sweep, "BATCH_ROWS", 7)
     table = house.table("t", {"id": INT, "at": TIMESTAMPTZ, "a": INT}, key=["id"])
     house.index(table, 2, ttl_s=3600.0)
@@ -317,7 +317,7 @@ def test_many_rows_in_small_transactions(house: House, monkeypatch: pytest.Monke
     assert [row[0] for row in house.rows(table)] == list(range(60, 100))
 
 
-def test_several_rules_one_of_them_partial(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_rule_of_expiry_removes_its_rows(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sweep, "BATCH_ROWS", 3)
     table = house.table("t", {"id": INT, "at": TIMESTAMPTZ, "until": TIMESTAMPTZ}, key=["id"])
     house.index(table, 2, ttl_s=3600.0, predicate=stored(call("<", column(1), literal(5))))
@@ -331,7 +331,7 @@ def test_several_rules_one_of_them_partial(house: House, monkeypatch: pytest.Mon
     assert [row[0] for row in house.rows(table)] == [*range(5, 10), 30, 31]
 
 
-def test_who_gives_a_row_more_time_keeps_it(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_row_whose_expiry_is_extended_stays(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
     """A row is read, then somebody changes it, then it would be removed."""
     table = house.table("t", {"id": INT, "at": TIMESTAMPTZ}, key=["id"])
     house.index(table, 2, ttl_s=3600.0)
@@ -379,7 +379,7 @@ def test_the_sweeper_obeys_foreign_keys(house: House, action: Action, children: 
 
 
 @pytest.mark.parametrize(("action", "left"), [(Action.CASCADE, 0), (Action.SET_NULL, 6)])
-def test_a_table_that_refers_to_itself(house: House, action: Action, left: int) -> None:
+def test_a_table_that_refers_to_itself_is_swept(house: House, action: Action, left: int) -> None:
     """What becomes of the children of a row happens before their own turn comes."""
     table = house.table("t", {"id": INT, "at": TIMESTAMPTZ, "root": INT}, key=["id"])
     house.change(lambda catalog: constraints.add_constraint(catalog, table, ForeignKeyDefinition(

@@ -42,7 +42,7 @@ def state(house: House, table: int, index: int) -> IndexState | None:
     return next((item.state for item in house.definition(table).indexes if item.id == index), None)
 
 
-def test_an_index_over_rows_that_are_there(house: House, numbers: int) -> None:
+def test_a_new_index_covers_existing_rows(house: House, numbers: int) -> None:
     index = house.index(numbers, 2)
     assert (entries(house, index), state(house, numbers, index)) == (20, IndexState.PUBLIC)
     unique = house.index(numbers, 3, is_unique=True)
@@ -53,7 +53,7 @@ def test_an_index_over_rows_that_are_there(house: House, numbers: int) -> None:
     assert len(house.definition(numbers).indexes) == 2
 
 
-def test_dropping_an_index_and_a_table(house: House, numbers: int) -> None:
+def test_dropping_removes_entries_and_rows(house: House, numbers: int) -> None:
     from phantomdb.core.catalog.dependencies import drop_relations
     index = house.index(numbers, 2)
     house.change(lambda catalog: constraints.drop_index(catalog, numbers, "numbers_a_idx"))
@@ -63,7 +63,7 @@ def test_dropping_an_index_and_a_table(house: House, numbers: int) -> None:
     assert entries(house, numbers) == entries(house, other) == 0
 
 
-def test_constraints_over_rows_that_are_there(house: House, numbers: int) -> None:
+def test_new_constraints_check_existing_rows(house: House, numbers: int) -> None:
     def add(definition: Any) -> None:
         house.change(lambda catalog: constraints.add_constraint(catalog, numbers, definition))
 
@@ -87,7 +87,7 @@ def test_constraints_over_rows_that_are_there(house: House, numbers: int) -> Non
     house.check(numbers)
 
 
-def test_a_new_column_with_a_value_for_each_row(house: House, numbers: int) -> None:
+def test_a_new_column_is_filled_for_each_row(house: House, numbers: int) -> None:
     house.change(lambda catalog: alteration.add_column(
         catalog, numbers, ColumnDefinition("serial", BIGINT, sequence=SequenceDefinition())))
     small = stored(call("<", column(3), literal(5)))
@@ -116,7 +116,7 @@ def test_a_new_primary_key_reorders_and_checks_the_rows(house: House) -> None:
 
 # ---- in steps
 
-def test_an_index_in_steps(house: House, numbers: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_index_is_built_in_steps(house: House, numbers: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "BATCH_ROWS", 3)
     index = house.index(numbers, 2, is_online=True)
     assert (entries(house, index), state(house, numbers, index)) == (0, IndexState.WRITE_ONLY)
@@ -197,7 +197,8 @@ def test_expired_rows_are_removed_by_a_build(house: House) -> None:
         house.insert(table, (3, 5, None))
 
 
-def test_an_index_dropped_while_it_is_built(house: House, numbers: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_index_dropped_during_its_build_leaves_no_entries(house: House, numbers: int,
+                                                             monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "BATCH_ROWS", 3)
     index = house.index(numbers, 2, is_online=True)
 
@@ -208,7 +209,7 @@ def test_an_index_dropped_while_it_is_built(house: House, numbers: int, monkeypa
     assert (entries(house, index), state(house, numbers, index)) == (0, None)
 
 
-def test_writers_at_the_same_time(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_index_is_built_beside_writers(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "BATCH_ROWS", 10)
     table = house.table("t", {"id": INT, "a": INT}, key=["id"])
     house.insert(table, *((n, n) for n in range(300)))
@@ -257,7 +258,7 @@ def test_a_writer_with_the_old_definition_cannot_commit(house: House, numbers: i
         house.index(numbers, 2, is_online=True)
 
 
-def test_small_and_large_tables(house: House, numbers: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_builds_over_large_tables_are_put_off(house: House, numbers: int, monkeypatch: pytest.MonkeyPatch) -> None:
     from phantomdb.core.catalog.objects import IndexColumn
     for limit, put_off in ((20, 0), (19, 1)):
         monkeypatch.setattr(work, "SMALL_TABLE_ROWS", limit)

@@ -38,7 +38,7 @@ def test_rows_come_back_in_key_order(house: House, item: int) -> None:
     house.check(item)
 
 
-def test_a_table_without_a_key(house: House) -> None:
+def test_a_table_without_a_key_keeps_duplicates_in_order(house: House) -> None:
     table = house.table("log", {"text": TEXT})
     house.insert(table, ("b",), ("a",), ("b",))
     assert house.rows(table) == [("b",), ("a",), ("b",)]
@@ -47,7 +47,7 @@ def test_a_table_without_a_key(house: House) -> None:
     assert house.rows(table) == [("c",)]
 
 
-def test_a_key_of_two_columns_in_another_order(house: House) -> None:
+def test_rows_are_ordered_by_the_key_and_not_by_the_columns(house: House) -> None:
     table = house.table("t", {"a": TEXT, "b": INT, "c": INT}, key=["c", "a"])
     house.insert(table, ("x", 1, 2), ("y", 2, 1), ("a", 3, 2))
     assert house.rows(table) == [("y", 2, 1), ("a", 3, 2), ("x", 1, 2)]
@@ -85,7 +85,7 @@ def test_a_check_refuses_false_and_passes_null(house: House) -> None:
         house.update(table, lambda row: (row[0], -1))
 
 
-def test_defaults_identity_and_generated_columns(house: House) -> None:
+def test_defaults_identity_and_generated_columns_are_filled(house: House) -> None:
     sign = stored(call(">", column(3), literal(3)))
     table = house.table("t", {"id": {"type": BIGINT, "sequence": SequenceDefinition()},
                               "a": {"type": INT, "default": stored(literal(7))}, "b": INT,
@@ -112,7 +112,7 @@ def test_duplicate_keys_are_refused_by_name(house: House, item: int) -> None:
     house.check(item)
 
 
-def test_finding_by_an_index(house: House, item: int) -> None:
+def test_rows_are_found_by_an_index(house: House, item: int) -> None:
     house.insert(item, (1, "a", 7, None), (2, None, 7, None), (3, None, None, None))
     with house.database.transaction() as transaction:
         rows = house.tables.rows(transaction)
@@ -164,7 +164,7 @@ def test_a_row_is_changed_once_in_a_statement(house: House, item: int) -> None:
     house.check(item)
 
 
-def test_rollback_of_one_statement(house: House, item: int) -> None:
+def test_a_failed_statement_is_rolled_back_alone(house: House, item: int) -> None:
     with house.database.transaction() as transaction:
         rows = house.tables.rows(transaction)
         from phantomdb.core.tables.statement import RowStatement
@@ -194,7 +194,7 @@ def test_a_partial_unique_index_checks_only_its_rows(house: House) -> None:
         assert len(list(rows.space.scan(index.keys.start, index.keys.stop))) == 1
 
 
-def test_an_entry_that_does_not_change(house: House) -> None:
+def test_an_unchanged_unique_entry_still_refuses_duplicates(house: House) -> None:
     table = house.table("t", {"id": INT, "a": INT, "live": INT}, key=["id"])
     house.index(table, 2, is_unique=True, predicate=stored(call(">", column(3), literal(0))))
     house.insert(table, (1, 5, 1))
@@ -259,7 +259,7 @@ def test_truncate_removes_all_rows(house: House, item: int) -> None:
 
 # ---- later columns
 
-def test_added_and_dropped_columns(house: House, item: int) -> None:
+def test_old_rows_follow_added_and_dropped_columns(house: House, item: int) -> None:
     from phantomdb.core.catalog import alteration
     from phantomdb.core.catalog.definition import ColumnDefinition
     house.insert(item, (1, "a", 1, "x"))

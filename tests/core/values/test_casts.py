@@ -197,7 +197,7 @@ def test_values_are_written_as_postgresql_writes_them() -> None:
     assert type_of(2**70) == NUMERIC and type_of(True) == BOOL and type_of([1]) == JSON
 
 
-def test_deep_and_wrong_documents() -> None:
+def test_deep_and_malformed_json_is_refused() -> None:
     assert outcome("[" * 100_000 + "]" * 100_000, TEXT, JSON) == "54001"
     assert outcome('"\\u0000"', TEXT, JSON) == "22P05"
     assert outcome('"\\ud800"', TEXT, JSON) == "22P02"

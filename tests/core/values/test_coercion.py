@@ -90,7 +90,7 @@ def test_nearer_types_are_cheaper_to_reach() -> None:
     assert distance(array(INT), array(DOUBLE)) == distance(INT, DOUBLE)
 
 
-def test_digits_of_sums_and_products() -> None:
+def test_sums_and_products_get_enough_digits() -> None:
     a, b = decimal(15, 2), decimal(10, 4)
     assert coercion.sum_of_digits(a, b) == decimal(18, 4)
     assert coercion.product_of_digits(a, b) == decimal(25, 6)
@@ -134,7 +134,7 @@ def test_an_untyped_literal_takes_the_other_arguments_type(
 
 @pytest.mark.parametrize(("name", "types"), [("+", (BOOL, BOOL)), ("lower", (INT,)), ("no_such", (INT,)),
                                              ("=", (INT, TEXT)), ("left", (TEXT,))])
-def test_what_is_not_there(name: str, types: tuple[Type, ...]) -> None:
+def test_calls_without_an_overload_are_refused(name: str, types: tuple[Type, ...]) -> None:
     with pytest.raises(UndefinedFunction):
         registry.resolve(name, types)
 

@@ -27,7 +27,7 @@ def sql() -> Iterator[SqlSession]:
 
 
 @pytest.mark.parametrize("value", ALL, ids=lambda value: f"{type(value).__name__} {value}")
-def test_it_stays_what_it_is(value: datetime.date) -> None:
+def test_infinity_survives_copying_and_encoding(value: datetime.date) -> None:
     assert copy.deepcopy(value) is value
     assert unpacked(packed([value])) == [value] and value + datetime.timedelta(3) is value
     literal = plan.Literal(DATE, value)
@@ -54,7 +54,7 @@ def test_infinities_are_stored_and_read_back(sql: SqlSession) -> None:
     assert sql.execute("SELECT until FROM price").arrow().to_pylist()[0] == {"until": datetime.date.max}
 
 
-def test_other_classes_of_programs(sql: SqlSession) -> None:
+def test_subclasses_of_datetime_are_taken_as_finite(sql: SqlSession) -> None:
     class Frozen(datetime.datetime):
         """As libraries for tests have them."""
 

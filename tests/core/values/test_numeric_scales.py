@@ -90,12 +90,12 @@ def test_the_vector_executor_rounds_what_has_more_digits_than_its_columns(sql: S
         Decimal("0.1527525231651947"), Decimal("2.3333333333333333"), Decimal("0.2333333333333333"))
 
 
-def test_columns_that_go_through_a_projection_as_they_are(sql: SqlSession) -> None:
+def test_a_projection_keeps_the_values_of_numeric_columns(sql: SqlSession) -> None:
     found = sql.execute("SELECT v, array_agg(DISTINCT upper(p::text)) FROM t GROUP BY GROUPING SETS ((v), ()) "
                         "ORDER BY v").fetchall()
     assert [v for v, _ in found] == [Decimal("0.5"), Decimal("1.23"), Decimal(10), Decimal(100), None, None]
 
 
-def test_numbers_as_duckdb_writes_them() -> None:
+def test_numbers_from_duckdb_are_read_with_their_scale() -> None:
     assert [str(read_plain(text)) for text in ("1.50", "-0.50", "10", "0.00", ".00", "-.00", ".50", "100.0")] == [
         "1.5", "-0.5", "10", "0", "0", "0", "0.5", "100"]

@@ -33,7 +33,7 @@ def sign(a: Any, b: Any) -> int:
     (INTERVAL, [Interval(1, 0, 0), Interval(0, 31, 0), Interval(0, 0, -1), Interval(0, 29, 86_400_000_001)]),
     (array(INT), [[], [1], [1, 2], [2], [1, None], [None]]),
 ])
-def test_as_keys_are_ordered(type_: Type, values: list[Any]) -> None:
+def test_values_sort_as_their_keys_do(type_: Type, values: list[Any]) -> None:
     codec, key = KeyCodec([(int(type_.kind), False, False)]), sort_key(type_)
     for a, b in itertools.product(values, values):
         if type_.kind is Kind.ARRAY and (None in a or None in b):
@@ -46,7 +46,7 @@ def test_null_in_arrays_comes_last() -> None:
     assert sorted([[1, None], [1, 2], [1], [None]], key=key) == [[1], [1, 2], [1, None], [None]]
 
 
-def test_blanks_at_the_end() -> None:
+def test_trailing_blanks_do_not_count_in_padded_text() -> None:
     assert sort_key(char(3))("a  ") == sort_key(char(3))("a")
     assert is_plain(TEXT) and is_plain(INT)
     assert not any(map(is_plain, (DOUBLE, INTERVAL, ANY, char(3), array(INT))))

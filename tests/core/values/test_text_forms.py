@@ -30,12 +30,12 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
-def test_the_order_of_times() -> None:
+def test_zoned_times_sort_by_their_keys() -> None:
     assert sorted(TIMES, key=clock_key) == TIMES
     assert [clock_of_key(clock_key(text)) for text in TIMES] == TIMES
 
 
-def test_the_order_of_addresses() -> None:
+def test_addresses_sort_by_their_keys() -> None:
     addresses = ["9.1.2.3", "10.0.0.0/8", "10.0.0.0/16", "10.0.0.7/16", "10.0.0.7", "::1", "2001:db8::/32"]
     assert sorted(addresses, key=address_key) == addresses
     assert [address_of_key(address_key(text)) for text in addresses] == addresses
@@ -70,7 +70,7 @@ def test_both_executors_order_and_aggregate_alike(sql: SqlSession, executor: str
         ("02:30:00+04:30", "16:15:03.123456+00", "111")]
 
 
-def test_they_are_no_texts(sql: SqlSession) -> None:
+def test_text_functions_refuse_bits_and_zoned_times(sql: SqlSession) -> None:
     for text in ("upper(b)", "b || 5", "b + 1", "at || b", "at + 1"):
         with pytest.raises(UndefinedFunction):
             sql.execute(f"SELECT {text} FROM t")
@@ -85,7 +85,7 @@ def test_the_stored_bytes_of_a_form_stay_the_same() -> None:
         assert type_of_wire(type_to_wire(type_)) == type_
 
 
-def test_a_database_keeps_them(tmp_path: object) -> None:
+def test_bits_and_zoned_times_are_stored_and_read_back(tmp_path: object) -> None:
     with phantomdb.open(str(tmp_path)) as db:
         db.sql("CREATE TABLE t (at timetz, b bit varying(9)); INSERT INTO t VALUES ('10:00+01', '0101')")
     with phantomdb.open(str(tmp_path)) as db:

@@ -50,7 +50,7 @@ def test_set_time_zone_takes_each_spelling(sql: SqlSession, zone: str, shown: st
 
 
 @pytest.mark.parametrize("zone", ["'PST'", "'Nowhere/Land'", "200", "'+170'", "''", "INTERVAL '1 day'"])
-def test_zones_that_are_none(sql: SqlSession, zone: str) -> None:
+def test_unknown_zones_are_refused(sql: SqlSession, zone: str) -> None:
     with pytest.raises(e.InvalidParameterValue):
         sql.execute(f"SET TIME ZONE {zone}")
 
@@ -68,7 +68,7 @@ def test_at_time_zone_takes_abbreviations(sql: SqlSession, zone: str, shown: str
     ("2020-01-01 10:00 IST", 8), ("2020-01-01 10:00 us/pacific", 18), ("2020-01-01 10:00 America/Port_of_Spain", 14),
     ("2020-01-01 10:00 Etc/GMT+3", 13), ("2020-01-01 10:00 msk", 7), ("2020-01-01 10:00", 9),
     ("2020-01-01 10:00Z", 10), ("Jan 1 2020 -05", 5)])
-def test_texts_with_a_zone(sql: SqlSession, text: str, shown: int) -> None:
+def test_a_zone_in_a_text_is_obeyed(sql: SqlSession, text: str, shown: int) -> None:
     """In hours of UTC."""
     sql.execute("SET TIME ZONE 'Europe/Berlin'")
     right = datetime.datetime(2020, 1, 1, shown, tzinfo=datetime.UTC)

@@ -36,7 +36,7 @@ SHAPES: dict[str, Any] = {
 
 
 @pytest.mark.parametrize("shape", SHAPES)
-def test_a_list_of_another_length_finds_its_own(db: phantomdb.Database, shape: str) -> None:
+def test_a_cached_access_serves_lists_of_another_length(db: phantomdb.Database, shape: str) -> None:
     """What was chosen for a filter is kept for the next one like it."""
     given = [{"_id": n, "code": n, "part": n % 3, "tags": [n, n + 1], "line": [{"code": n}]} for n in range(COUNT)]
     item, chosen = db.collection("item"), random.Random(0)
@@ -157,7 +157,7 @@ PARTS = [{"_id": n, "name": f"part{n * 7919 % 3000:04}", "price": n, "tags": [f"
     {"tags": {"$elemMatch": {"$in": ["t5", "t8"]}}},
     {"stock": {"$elemMatch": {"shelf": 5, "count": 2}}}, {"stock": {"$elemMatch": {"shelf": {"$in": [5, 6]}}}},
     {"stock": {"$all": [{"$elemMatch": {"shelf": 5}}]}}])
-def test_conditions_that_an_index_serves(db: phantomdb.Database, filter_: Any) -> None:
+def test_indexed_conditions_read_few_documents(db: phantomdb.Database, filter_: Any) -> None:
     part = db.collection("part")
     part.insert_many([*PARTS, {"_id": -1, "name": Regex("^part001"), "price": -5, "stock": [{"count": 2}], "tags": []}])
     for path in ("name", "price", "tags", "stock.shelf"):
@@ -178,11 +178,11 @@ def test_conditions_that_an_index_serves(db: phantomdb.Database, filter_: Any) -
     ("^ab", re.MULTILINE, ""), ("^a b", re.VERBOSE, ""), ("^a b", re.DOTALL, "a b"), ("^(?i)ab", 0, ""),
     ("^a$", 0, "a"),
     ("^a\\", 0, "a")])
-def test_the_fixed_start_of_a_pattern(pattern: str, flags: int, start: str) -> None:
+def test_the_fixed_start_of_a_pattern_is_found(pattern: str, flags: int, start: str) -> None:
     assert fixed_start(pattern, flags) == start
 
 
-def test_distinct_by_an_index(db: phantomdb.Database) -> None:
+def test_distinct_gives_the_same_with_an_index(db: phantomdb.Database) -> None:
     """As without one: values of all kinds, in arrays and missing."""
     chosen, things, plain = random.Random(5), db.collection("thing"), db.collection("plain")
     values = [1, 1.0, 2.5, "a", "", None, True, False, [], [1, "b"], [None], [[1]], 1 << 60, -3, b"x", "a\0b", "é"]

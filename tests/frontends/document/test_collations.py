@@ -116,7 +116,8 @@ def test_wrong_collations_are_refused(people: Any, options: dict[str, Any]) -> N
 
 
 @pytest.mark.parametrize("texts_max", [0, 3, 5])
-def test_more_texts_than_are_remembered(people: Any, monkeypatch: pytest.MonkeyPatch, texts_max: int) -> None:
+def test_sorting_is_right_beyond_the_cache_of_keys(people: Any, monkeypatch: pytest.MonkeyPatch,
+                                                   texts_max: int) -> None:
     def names() -> list[str]:
         cursor = people.find({"name": {"$in": ["ada", "bob"]}}, collation=ACCENTS).sort("name")
         return sorted(person["name"] for person in cursor)

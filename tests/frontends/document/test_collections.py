@@ -26,7 +26,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield database
 
 
-def test_a_document_from_its_insertion_to_its_end(db: phantomdb.Database) -> None:
+def test_a_document_is_inserted_updated_and_deleted(db: phantomdb.Database) -> None:
     person = db.collection("person")
     assert person.find_one() is None
     document = {"name": "Ada", "tags": ["a", "b"]}
@@ -96,7 +96,7 @@ def test_a_replaced_row_keeps_its_key(db: phantomdb.Database) -> None:
         item.update_one({}, {"$unset": {"id": 1}})
 
 
-def test_one_transaction_with_sql(db: phantomdb.Database) -> None:
+def test_collections_share_a_transaction_with_sql(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
     log = db.collection("log")
     with db.transaction() as transaction:
@@ -171,7 +171,8 @@ def test_indexes_serve_filters_and_sorts(db: phantomdb.Database) -> None:
         person.create_index("x", hidden=True)
 
 
-def test_indexes_over_many_documents(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_indexes_over_many_documents_are_built_beside_writers(db: phantomdb.Database,
+                                                              monkeypatch: pytest.MonkeyPatch) -> None:
     """Built in steps, beside writers."""
     monkeypatch.setattr(work, "SMALL_TABLE_ROWS", 10)
     monkeypatch.setattr(work, "BATCH_ROWS", 7)
@@ -259,7 +260,7 @@ def test_a_change_stream_goes_on_behind_its_token(db: phantomdb.Database) -> Non
         assert [event["operationType"] for event in again] == ["drop", "invalidate"]
 
 
-def test_times_of_a_change_stream(db: phantomdb.Database) -> None:
+def test_each_event_has_its_own_time_to_resume_from(db: phantomdb.Database) -> None:
     order = db.collection("order")
     with order.watch(max_await_time_ms=0) as stream:
         order.insert_many([{"_id": n} for n in range(5)])
@@ -340,7 +341,7 @@ def test_the_count_of_many_documents_is_about_right(db: phantomdb.Database) -> N
         assert things.estimated_document_count() == 2000
 
 
-def test_an_index_that_is_there_already(db: phantomdb.Database) -> None:
+def test_an_existing_index_is_kept_or_conflicts(db: phantomdb.Database) -> None:
     user = db.collection("user")
     user.create_index("email")
     user.create_index("seen", expireAfterSeconds=60)
@@ -426,7 +427,7 @@ def test_nested_pipelines_are_compiled_once(db: phantomdb.Database) -> None:
 
 
 @pytest.mark.parametrize("pipeline", [[5], [{}], [{"$match": {}, "$sort": {"a": 1}}]])
-def test_a_stage_that_is_none(db: phantomdb.Database, pipeline: list[Any]) -> None:
+def test_a_malformed_stage_is_refused(db: phantomdb.Database, pipeline: list[Any]) -> None:
     for given in (pipeline, [{"$unionWith": {"coll": "one", "pipeline": pipeline}}]):
         with pytest.raises(OperationFailure) as caught:
             db.collection("one").aggregate(given)
@@ -444,7 +445,7 @@ def test_an_aggregation_begins_when_it_is_called(db: phantomdb.Database) -> None
         numbers.aggregate([{"$project": {"x": {"$add": ["$_id", 1]}}}])
 
 
-def test_names_and_documents_that_pymongo_refuses(db: phantomdb.Database) -> None:
+def test_what_pymongo_refuses_is_refused(db: phantomdb.Database) -> None:
     for name in ("", "a..b", ".a", "a.", "$a", "a\0"):
         with pytest.raises(InvalidName):
             db.collection(name)
@@ -458,7 +459,7 @@ def test_names_and_documents_that_pymongo_refuses(db: phantomdb.Database) -> Non
         db.collection("a").create_index([("b", 1), ("c", 1)], expireAfterSeconds=1)
 
 
-def test_what_pymongo_knows_of_a_collection(db: phantomdb.Database) -> None:
+def test_a_collection_has_pymongos_attributes(db: phantomdb.Database) -> None:
     letters = db.collection("letter")
     assert letters == db.collection("letter") != db.collection("other")
     letters.insert_many([{"_id": letter} for letter in "bca"])

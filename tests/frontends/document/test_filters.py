@@ -358,7 +358,7 @@ def test_a_match_tells_its_position_in_the_array(filter_: dict[str, Any], positi
     assert compile_filter(filter_).position(document) == position
 
 
-def test_an_id_kept_apart() -> None:
+def test_the_matcher_takes_the_id_apart_from_the_document() -> None:
     matcher = compile_filter({"_id.a": 5, "b": 1}).matcher
     assert matcher.matches(values.encode({"b": 1}), values.encode({"a": 5}))
     assert not matcher.matches(values.encode({"b": 1}), values.encode({"a": 6}))

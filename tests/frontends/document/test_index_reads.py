@@ -75,7 +75,8 @@ def test_a_filter_reads_only_what_its_index_selects(db: phantomdb.Database, filt
     ({"_id": {"$gt": 5}}, [("_id", 1)], 2, 3), ({"$or": [{"price": 5}, {"price": 6}]}, [("day", 1)], 1, 2),
     ({"$or": [{"price": 5}, {"name": "part007"}]}, [("day", -1)], 1, 2),
     ({"$or": [{"shop": {"$gt": 0}}, {"name": "part000"}]}, [("price", 1)], 3, 5)])         # most documents match
-def test_the_first_of_an_order_reads(db: phantomdb.Database, filter_: Any, sort: Any, limit: int, most: int) -> None:
+def test_a_sort_with_a_limit_reads_few_documents(db: phantomdb.Database, filter_: Any, sort: Any, limit: int,
+                                                 most: int) -> None:
     cursors = [db.collection(name).find(filter_).sort(sort).limit(limit) for name in ("part", "plain")]
     assert [document["_id"] for document in cursors[0]] == [document["_id"] for document in cursors[1]]
     assert cursors[0].clone().explain()["executionStats"]["totalDocsExamined"] <= most

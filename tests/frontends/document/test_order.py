@@ -68,7 +68,7 @@ def test_a_decoded_value_equals_the_encoded_one(value: Any) -> None:
     (datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC), datetime.datetime(2024, 1, 1)), ((1, (2,)), [1, [2]]),
     (re.compile("a.b", re.DOTALL | re.MULTILINE), Regex("a.b", "ms")), (Decimal128("-NaN"), Decimal128("NaN")),
 ])
-def test_what_comes_back_in_another_class(value: Any, back: Any) -> None:
+def test_some_values_come_back_in_pymongos_class(value: Any, back: Any) -> None:
     found = values.decode_value(values.encode(value))
     assert found == back or repr(found) == repr(back)
     assert type(found) is type(back)
@@ -119,7 +119,7 @@ def test_bson_values_have_a_json_text(value: Any, text: str) -> None:
     (2**63, OverflowError), ({"a\0": 1}, InvalidDocument), ({1: 2}, InvalidDocument), ({1}, InvalidDocument),
     (Code("f", {"a": 1}), TypeError), (Regex("a\0"), ValueError),
 ])
-def test_what_cannot_be_stored(value: Any, error: type[Exception]) -> None:
+def test_unsupported_values_are_refused(value: Any, error: type[Exception]) -> None:
     with pytest.raises(error):
         values.encode(value)
 

@@ -49,7 +49,7 @@ def test_large_writes_are_done_in_parts(db: phantomdb.Database, is_table: bool) 
 
 
 @pytest.mark.parametrize(("ordered", "expected"), [(True, 2500), (False, COUNT - 2)])
-def test_one_of_many_fails(db: phantomdb.Database, ordered: bool, expected: int) -> None:
+def test_a_failed_insert_stops_only_an_ordered_batch(db: phantomdb.Database, ordered: bool, expected: int) -> None:
     big, given = db.collection("big"), documents()
     given[2500]["_id"] = 7
     given[2600]["_id"] = 8

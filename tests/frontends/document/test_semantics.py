@@ -50,7 +50,7 @@ def test_failing_expressions_have_mongodbs_codes(client: Any, expression: Any, c
     ({"$rename": {"n.a": "b"}}, 28), ({"$rename": {"n": "n.a"}}, 2), ({"$unset": {"no.$[]": 1}}, 2),
     ({"$set": {"no.a.$[]": 1}}, 2), ({"$setOnInsert": {"n.$[]": 1}}, 2), ({"$unset": {"n.a": 1}}, None),
     ({"$rename": {"no": "ns.0"}}, None)])
-def test_paths_that_lead_nowhere(client: Any, update: Any, code: int | None) -> None:
+def test_updates_of_impossible_paths_have_mongodbs_codes(client: Any, update: Any, code: int | None) -> None:
     client.shop.item.insert_one({"n": 1, "ns": [1]})
     reply = client.shop.command("update", "item", updates=[{"q": {}, "u": update}])
     assert (reply["nModified"], reply.get("writeErrors", [{}])[0].get("code")) == (0, code)

@@ -56,7 +56,7 @@ def real_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         yield address
 
 
-def test_the_options_that_the_tools_send(client: Any) -> None:
+def test_options_that_the_tools_send_are_accepted(client: Any) -> None:
     shop, index = client.shop, {"key": {"code": 1}, "name": "code_1", "ns": "shop.item"}
     shop.command("create", "item", idIndex={"key": {"_id": 1}, "name": "_id_"})
     shop.command("insert", "item", documents=[{"at": Timestamp(0, 0)}], bypassEmptyTsReplacement=True)
@@ -80,7 +80,7 @@ def test_a_database_moves_from_mongodb_and_back(client: Any, url: str, real_url:
 
 
 @pytest.mark.long
-def test_a_dump_of_some_documents_and_of_a_table(client: Any, served: Any, url: str, tmp_path: Path) -> None:
+def test_mongodump_takes_queries_and_sql_tables(client: Any, served: Any, url: str, tmp_path: Path) -> None:
     served.database.sql("CREATE TABLE city (id int PRIMARY KEY, name text UNIQUE); CREATE TABLE log (what text);"
                         "INSERT INTO city VALUES (1, 'Ulm'), (2, 'Rome'); INSERT INTO log VALUES ('a')")
     tool("mongodump", url, "--db", "main", "--out", tmp_path / "all")

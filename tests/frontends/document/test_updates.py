@@ -186,7 +186,7 @@ def test_positional_operators_change_the_matched_items(document: dict[str, Any],
     assert compiled.apply(document, compile_filter(filter_).position(document)) == expected
 
 
-def test_two_changes_of_the_element_that_matched() -> None:
+def test_two_changes_of_the_matched_element_conflict() -> None:
     update = compile_update({"$set": {"a.$.b": 1, "a.1.b": 2}})
     assert update.apply({"a": [{}, {}]}, 0) == {"a": [{"b": 1}, {"b": 2}]}
     with pytest.raises(DocumentError, match=r"conflict at 'a\.1\.b'"):
@@ -297,13 +297,13 @@ def test_an_upsert_is_built_from_filter_and_update(filter_: dict[str, Any], upda
         ({"_id": 1}, {"_id": 2}, 66),
     ],
 )
-def test_upserts_that_cannot_be(filter_: dict[str, Any], update: Any, number: int) -> None:
+def test_contradictory_upserts_are_refused(filter_: dict[str, Any], update: Any, number: int) -> None:
     with pytest.raises(DocumentError) as caught:
         compile_update(update).insert(compile_filter(filter_))
     assert caught.value.code == number
 
 
-def test_what_an_update_may_change() -> None:
+def test_an_update_lists_the_paths_that_it_may_change() -> None:
     assert compile_update({"$set": {"a.b": 1}, "$rename": {"c": "d"}}).paths == ("a.b", "d", "c")
     assert compile_update({"a": 1}).paths is None
 

@@ -202,7 +202,7 @@ def test_a_list_with_a_limit_uses_the_index(condition: str, order: str) -> None:
             "part": [{"_id": "7"}, {"_id": "8"}]}
 
 
-def test_the_order_of_an_index_while_no_document_has_an_array() -> None:
+def test_an_index_gives_the_order_while_no_document_has_an_array() -> None:
     with graphql_database("") as db:
         part = db.collection("part")
         part.insert_many([{"_id": n, "price": n * 7 % 300} for n in range(300)])

@@ -203,7 +203,7 @@ def test_limits_hold(db: phantomdb.Database) -> None:
     assert db.sql("SELECT count(*) FROM note").fetchall() == [(3,)]
 
 
-def test_a_function_over_documents_of_any_type(db: phantomdb.Database) -> None:
+def test_a_function_reads_documents_of_any_type(db: phantomdb.Database) -> None:
     db.collection("thing").insert_many([{"size": 1}, {"size": 2.5}])
     db.sql("CREATE FUNCTION sizes() RETURNS SETOF float8 LANGUAGE sql STABLE "
            "AS 'SELECT abs(size)::float8 FROM thing ORDER BY 1'")

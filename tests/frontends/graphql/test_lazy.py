@@ -54,7 +54,7 @@ def test_a_new_field_makes_the_types_of_its_collection_alone(database: Database)
     assert [entity.base_type for number, entity in after.items() if entity is not entities[number]] == ["List3"]
 
 
-def test_all_types_are_there_for_who_asks_for_all(database: Database) -> None:
+def test_introspection_makes_all_types(database: Database) -> None:
     database.sql("CREATE TABLE airline (id integer PRIMARY KEY, name text)")
     database.sql("CREATE TABLE flight (id integer PRIMARY KEY, airline_id integer REFERENCES airline)")
     schema = schema_of(database)

@@ -145,7 +145,7 @@ def test_a_partial_index_is_used_for_its_own_value(db: phantomdb.Database) -> No
     assert b"task_open" in result.json
 
 
-def test_what_a_shape_is() -> None:
+def test_texts_that_differ_only_in_values_have_one_shape() -> None:
     def shape(text: str) -> Any:
         lifted = graphql_text.lift(text, str.upper)
         return lifted and lifted[:2]

@@ -153,7 +153,7 @@ def test_plans_do_not_depend_on_what_is_written(db: phantomdb.Database) -> None:
         txn.rollback()
 
 
-def test_a_table_without_a_key(db: phantomdb.Database) -> None:
+def test_a_table_without_a_key_has_no_upsert(db: phantomdb.Database) -> None:
     with db.transaction() as txn:
         txn.sql("CREATE TABLE log (line text)")
         assert data_of(txn, 'mutation { insertLog(rows: [{line: "b"}, {line: "a"}, {line: "b"}]) { line } }') == {
@@ -167,7 +167,7 @@ def test_a_table_without_a_key(db: phantomdb.Database) -> None:
         txn.rollback()
 
 
-def test_the_one_row_that_refers_to_another() -> None:
+def test_a_one_to_one_relation_is_updated_and_deleted() -> None:
     with graphql_database("""CREATE TABLE person (id int PRIMARY KEY, name text);
                              CREATE TABLE badge (
                                  id int PRIMARY KEY, person_id int UNIQUE REFERENCES person, color text);
@@ -257,7 +257,7 @@ def test_what_is_left_out_changes_no_more_rows(db: phantomdb.Database, text: str
     assert data_of(db, everything) == before
 
 
-def test_what_is_left_out_on_purpose(db: phantomdb.Database) -> None:
+def test_a_variable_may_be_left_out_on_purpose(db: phantomdb.Database) -> None:
     text = ("mutation ($id: Int = 1, $miles: Int, $more: Boolean!, $where: FlightWhere!) {"
             " updateFlight(where: {id: {eq: $id}}, set: {miles: $miles, price: 1}) { id miles }"
             " none: updateFlight(where: {miles: {eq: $miles}}, set: {price: 1}) @include(if: $more) { id }"
@@ -274,7 +274,7 @@ def test_what_is_left_out_on_purpose(db: phantomdb.Database) -> None:
 @pytest.mark.parametrize("field", [
     "deleteMemberGroup(where: {id: $test})", "deleteMemberGroup(where: {not: {not: {id: $test}}})",
     "updateMemberGroup(where: {id: $test}, set: {rank: 2})", "deleteMember(where: {memberGroup: {id: $test}})"])
-def test_missing_variable_in_a_where_type_with_a_number(field: str) -> None:
+def test_a_missing_variable_is_refused_in_a_numbered_where_type(field: str) -> None:
     """MemberGroupWhere is the `having` of member, so the `where` of member_group is MemberGroupWhere2."""
     with phantomdb.open(":memory:") as database:
         database.sql("""

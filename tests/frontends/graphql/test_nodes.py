@@ -45,7 +45,7 @@ def test_documents_are_found_by_their_id() -> None:
         check(db, "people", "People", "_id name")
 
 
-def test_what_is_no_id() -> None:
+def test_a_wrong_id_is_refused_or_finds_nothing() -> None:
     with graphql_database() as db:
         db.sql("CREATE VIEW few AS SELECT * FROM flight; CREATE TABLE log (line text); INSERT INTO log VALUES ('a')")
         known: str = data_of(db, "{ flightById(id: 1) { _nodeId } }")["flightById"]["_nodeId"]
@@ -61,7 +61,7 @@ def test_what_is_no_id() -> None:
         assert data_of(db, f'{{ node(id: "{known}") {{ _nodeId }} }}') == {"node": None}
 
 
-def test_a_table_called_node() -> None:
+def test_a_table_called_node_gets_another_name() -> None:
     with graphql_database("""CREATE TABLE node (id int PRIMARY KEY, node_id int REFERENCES node);
                              INSERT INTO node VALUES (1, 1)""") as db:
         assert data_of(db, "{ node_ { id nodeId node { id } } }") == {

@@ -98,7 +98,7 @@ input PeopleAddressOrder @oneOf {
 }'''
 
 
-def test_documents_from_before_their_validator() -> None:
+def test_documents_older_than_their_validator_keep_the_declared_type() -> None:
     """Their objects may be anything, and the type stays what is declared."""
     with graphql_database("") as db:
         db.collection("people").insert_many([{"_id": 1, "address": "x"}, {"_id": 2, "address": {"zip": 5}}])
@@ -111,7 +111,7 @@ def test_documents_from_before_their_validator() -> None:
             (["people", 0, "address"], "other_type")]
 
 
-def test_fields_of_one_name() -> None:
+def test_clashing_names_of_fields_get_numbers() -> None:
     with graphql_database("CREATE TABLE people_address (id int PRIMARY KEY)") as db:
         inner = {"bsonType": "object", "properties": {name: {"bsonType": "int"} for name in ("zip_code", "zipCode")}}
         people = db.create_collection("people", validator={"$jsonSchema": {"properties": {"address": inner}}})

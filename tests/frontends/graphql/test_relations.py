@@ -53,7 +53,7 @@ def test_rows_are_filtered_by_aggregates_of_relations(db: phantomdb.Database, wh
     assert [one["name"] for one in found] == names.split()
 
 
-def test_values_that_come_with_the_request(db: phantomdb.Database) -> None:
+def test_aggregate_conditions_take_variables(db: phantomdb.Database) -> None:
     text = """query ($where: CustomerWhere, $order: [CustomerOrder!]) {
         customer(where: $where, orderBy: $order) { name } }"""
     for least, names in ((1, ["Cleo", "Bob", "Ada"]), (2, ["Cleo", "Bob"])):
@@ -62,7 +62,7 @@ def test_values_that_come_with_the_request(db: phantomdb.Database) -> None:
         assert [one["name"] for one in found["customer"]] == names
 
 
-def test_pages_in_such_an_order(db: phantomdb.Database) -> None:
+def test_pages_follow_an_order_by_aggregates(db: phantomdb.Database) -> None:
     text = """query ($after: Cursor) { customerConnection(first: 1, after: $after, orderBy: [{ordersAggregate: {
         sum: {total: DESC}}}]) { nodes { name } pageInfo { hasNextPage endCursor } } }"""
     found, after, has_more = [], None, True

@@ -245,7 +245,7 @@ def test_a_collections_type_follows_its_fields() -> None:
             "people": [{"email": "c@example.org"}]}
 
 
-def test_documents_and_tables_that_refer_to_each_other() -> None:
+def test_documents_and_tables_are_joined_by_references() -> None:
     """By declared references, in both directions; written together, and read by either executor."""
     with graphql_database() as db:
         db.collection("town").insert_many([{"_id": 1, "name": "Paris"}, {"_id": 2, "name": "Rome"}])
@@ -293,7 +293,7 @@ def test_rows_of_relations_are_found_by_object_ids() -> None:
             town { name } } }""") == {"updatePeopleById": {"town": {"name": "Rome"}}}
 
 
-def test_references_inside_of_documents() -> None:
+def test_references_inside_documents_are_followed() -> None:
     with graphql_database() as db:
         db.collection("people").insert_one({"_id": 1, "home": {"near": "JFK", "street": "5th"}})
         db.sql("ALTER TABLE people ADD FOREIGN KEY (home.near) REFERENCES airport NOT ENFORCED")
@@ -304,7 +304,7 @@ def test_references_inside_of_documents() -> None:
                 "updatePeopleById": {"_doc": {"_id": 1, "home": {"near": "ORD", "street": "5th"}}}}
 
 
-def test_a_table_that_refers_to_itself() -> None:
+def test_a_table_that_refers_to_itself_is_read_and_written() -> None:
     with graphql_database("CREATE TABLE person (id integer PRIMARY KEY, boss_id integer REFERENCES person)") as db:
         assert data_of(db, "mutation { insertPerson(rows: {id: 2, boss: {id: 1}, person: [{id: 3}]}) { id } }") == {
             "insertPerson": [{"id": 2}]}

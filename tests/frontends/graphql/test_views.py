@@ -59,7 +59,8 @@ def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example
     ("SELECT id, generate_series(1, 2) FROM flight", "[V!]!"),
     ("SELECT id + 0 AS id FROM flight", None),
     ("SELECT id FROM flight UNION SELECT 7", None)])
-def test_one_row_only_where_that_is_certain(db: phantomdb.Database, query: str, type_: str | None) -> None:
+def test_a_relation_of_a_view_is_one_row_only_where_that_is_certain(db: phantomdb.Database, query: str,
+                                                                    type_: str | None) -> None:
     db.sql(f"CREATE VIEW v AS {query}")
     field = db.frontend("graphql").schema.graphql.type_map["Booking"].fields.get("v")
     assert (field and str(field.type)) == type_

@@ -105,7 +105,7 @@ def test_without_a_certificate_there_is_no_tls(port: int) -> None:
     assert user_of(port, sslmode="prefer") == "local"
 
 
-def test_a_port_of_its_own(tmp_path: Path, certificate: tuple[Path, Path]) -> None:
+def test_the_protocol_is_served_on_a_port_of_its_own(tmp_path: Path, certificate: tuple[Path, Path]) -> None:
     with subprocess.Popen([sys.executable, "-m", "phantomdb.cli", "serve", tmp_path / "db", "--port", "0",
                            "--log-level", "error", "--postgres-port", "0", "--certificate", certificate[0],
                            "--certificate-key", certificate[1]], stdout=subprocess.PIPE, text=True) as server:
@@ -141,7 +141,7 @@ def test_reset_returns_to_the_settings_of_the_start(port: int, connect: Connect)
     assert "invalid command-line argument" in user_of(port, options="-x")
 
 
-def test_versions_of_the_protocol(port: int) -> None:
+def test_newer_versions_are_negotiated_and_older_ones_refused(port: int) -> None:
     with closing(Wire(port)) as newer, closing(Wire(port)) as older:
         first, *others = newer.ask(startup(VERSION + 2, **{"_pq_.more": "1"}))
         assert first == ("v", struct.pack(">ii", VERSION, 1) + b"_pq_.more\0") and others[-1].letter == "Z"

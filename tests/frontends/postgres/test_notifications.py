@@ -35,7 +35,7 @@ def payloads(listener: Any) -> list[str]:
 
 
 @pytest.mark.parametrize("isolation", ISOLATIONS)
-def test_at_commit_once_and_in_order(program: Any, isolation: Isolation) -> None:
+def test_notifications_come_at_commit_once_and_in_order(program: Any, isolation: Isolation) -> None:
     program.sql("NOTIFY a, 'too early'")
     with program.listen("a", "B") as listener:
         with program.transaction(isolation=isolation) as transaction:
@@ -50,7 +50,7 @@ def test_at_commit_once_and_in_order(program: Any, isolation: Isolation) -> None
     assert listener.next(0) is None
 
 
-def test_from_triggers_blocks_and_large_queries(program: Any) -> None:
+def test_triggers_blocks_and_large_queries_can_notify(program: Any) -> None:
     program.sql("""CREATE TABLE job (id integer PRIMARY KEY);
         CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$
         BEGIN PERFORM pg_notify('jobs', NEW.id::text); RETURN NEW; END $$;
@@ -75,7 +75,7 @@ def test_senders_do_not_conflict_and_leave_nothing(db: phantomdb.Database) -> No
     assert list(KeySpace(db.store.engine, PREFIX).scan()) == []
 
 
-def test_between_programs_and_clients_of_postgresql(program: Any, connect: Connect) -> None:
+def test_programs_and_clients_of_postgresql_notify_each_other(program: Any, connect: Connect) -> None:
     client = connect()
     client.execute("CREATE DATABASE other")
     client.execute("LISTEN a")

@@ -49,7 +49,7 @@ def echo(client: Wire, type_: str, value: bytes | None, given: int, wanted: int)
 
 
 @pytest.mark.parametrize(("type_", "text"), CASES)
-def test_both_formats_both_ways(both: tuple[Wire, Wire], type_: str, text: str) -> None:
+def test_text_and_binary_values_equal_postgresqls(both: tuple[Wire, Wire], type_: str, text: str) -> None:
     ours, theirs = both
     binary = echo(theirs, type_, text.encode(), 0, 1)[4][1]
     assert isinstance(binary, bytes)
@@ -59,13 +59,13 @@ def test_both_formats_both_ways(both: tuple[Wire, Wire], type_: str, text: str) 
 
 
 @pytest.mark.parametrize("type_", VALUES)
-def test_bytes_that_are_no_value(both: tuple[Wire, Wire], type_: str) -> None:
+def test_malformed_binary_values_cause_no_internal_error(both: tuple[Wire, Wire], type_: str) -> None:
     for value in (b"", b"\1", b"\xff" * 4, b"\x7f" + b"\xfe" * 7, b"\0\0\0\1" * 3, b"\x7f" * 16,
                   b"\0\0\0\6" + b"\1" * 56):
         assert ("E", "ERROR", "XX000") not in echo(both[0], type_, value, 1, 0)
 
 
-def test_records_and_names_of_objects_in_binary(both: tuple[Wire, Wire]) -> None:
+def test_binary_records_and_object_names_equal_postgresqls(both: tuple[Wire, Wire]) -> None:
     ours, theirs = ([answer.essence() for answer in client.ask(
         parse("SELECT ROW(1, 'a b'::text, NULL::date, ARRAY[1.5]) AS r, 'int4'::regtype AS t"), bind(results=[1]),
         describe("P"), execute(), SYNC)] for client in both)
@@ -73,7 +73,8 @@ def test_records_and_names_of_objects_in_binary(both: tuple[Wire, Wire]) -> None
 
 
 @pytest.mark.parametrize("type_", VALUES)
-def test_binary_copy_of_an_open_database(db: phantomdb.Database, both: tuple[Wire, Wire], type_: str) -> None:
+def test_binary_copy_reads_and_writes_postgresqls_file(db: phantomdb.Database, both: tuple[Wire, Wire],
+                                                       type_: str) -> None:
     """It reads PostgreSQL's file, and writes the same."""
     rows = ", ".join(f"($${text}$$::{type_})" for text in VALUES[type_])
     answers = both[1].ask(query(f"COPY (VALUES {rows}, (NULL)) TO STDOUT (FORMAT binary)"))

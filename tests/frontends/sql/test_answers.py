@@ -114,17 +114,18 @@ def either(request: pytest.FixtureRequest) -> Iterator[SqlSession]:
     ("SELECT d + d - 1 FROM number WHERE id = 2", [(math.inf,)]),
     ("SELECT d * 2 + d - 1 FROM number WHERE id = 3", [(5.0,)]),
 ])
-def test_answers_of_both_executors(either: SqlSession, text: str, expected: list[tuple[Any, ...]]) -> None:
+def test_both_executors_give_postgresqls_answers(either: SqlSession, text: str,
+                                                 expected: list[tuple[Any, ...]]) -> None:
     assert either.execute(text).fetchall() == expected
 
 
-def test_overflow_on_the_way(either: SqlSession) -> None:
+def test_an_intermediate_overflow_is_an_error(either: SqlSession) -> None:
     for expression in ("d + d - d", "1 + d * 10 - d", "id * 1e-300::float8 * 1e-300::float8 + d"):
         with pytest.raises(NumericValueOutOfRange):
             either.execute(f"SELECT {expression} FROM number WHERE id = 1").fetchall()
 
 
-def test_parameters_of_a_series(sql: SqlSession) -> None:
+def test_a_series_takes_parameters(sql: SqlSession) -> None:
     first, day = datetime.datetime(2024, 5, 1), datetime.timedelta(days=1)
     assert sql.execute("SELECT generate_series(?, ?, ?)", (first, first + day, day)).fetchall() == [
         (first,), (first + day,)]
@@ -162,7 +163,7 @@ def test_enormous_exponents_are_refused(sql: SqlSession, text: str) -> None:
     assert sql.execute("SELECT '{\"a\": 1e-9999999999}'::jsonb->'a' = '0'").scalar() is True
 
 
-def test_functions_that_yield_rows_in_the_list_of_select(sql: SqlSession) -> None:
+def test_functions_yield_rows_in_the_select_list(sql: SqlSession) -> None:
     """The rows of each row stand together, in their order."""
     assert sql.execute("SELECT k, generate_series(1, k) FROM (VALUES (1), (3), (2)) v(k)").fetchall() == [
         (1, 1), (3, 1), (3, 2), (3, 3), (2, 1), (2, 2)]
@@ -171,7 +172,7 @@ def test_functions_that_yield_rows_in_the_list_of_select(sql: SqlSession) -> Non
     assert sql.execute("""SELECT jsonb_each('{"a": 1}')::text""").fetchall() == [("(a,1)",)]
 
 
-def test_a_window_without_from(sql: SqlSession) -> None:
+def test_a_window_works_without_from(sql: SqlSession) -> None:
     assert sql.execute("SELECT k, (SELECT sum((SELECT k + 1)) OVER () WHERE k >= 2) FROM (VALUES (1), (2)) v(k) "
                        "ORDER BY k").fetchall() == [(1, None), (2, 3)]
 
@@ -198,14 +199,14 @@ def test_numerics_of_other_scales_meet(sql: SqlSession) -> None:
         sql.execute("SET phantomdb.executor = 'auto'; DROP TABLE price, other_price")
 
 
-def test_a_mistake_in_a_text_of_several_statements(sql: SqlSession) -> None:
+def test_a_syntax_error_stops_the_whole_text(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE once (a integer)")
     with pytest.raises(SyntaxFailure):
         sql.execute("INSERT INTO once VALUES (1); SELEC 1")
     assert sql.execute("SELECT count(*) FROM once; DROP TABLE once; SELECT 5").scalar() == 5
 
 
-def test_a_change_that_only_the_vector_executor_can_read(sql: SqlSession) -> None:
+def test_a_change_can_read_through_the_vector_executor(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE few (k integer PRIMARY KEY, t text); INSERT INTO few VALUES (1, 'a'), (2, 'b')")
     assert sql.execute("UPDATE few SET t = array_to_string(ARRAY(SELECT few.k + x FROM generate_series(1, 2) x), ',') "
                        "RETURNING k, t").fetchall() == [(1, "2,3"), (2, "3,4")]
@@ -220,7 +221,7 @@ def test_a_change_that_only_the_vector_executor_can_read(sql: SqlSession) -> Non
     ("SELECT count(*) FROM price WHERE n IN (SELECT 1E-20 + 0)", "0"),
     ("SELECT min(n) FROM (SELECT n FROM price WHERE n > 0 UNION ALL SELECT 1E-20) u", "1E-20"),
 ])
-def test_numerics_with_many_digits_beside_columns(sql: SqlSession, query: str, expected: str) -> None:
+def test_numerics_too_wide_for_duckdb_stay_exact_or_are_refused(sql: SqlSession, query: str, expected: str) -> None:
     """DuckDB would make 0 of 1E-20: the row executor runs the query."""
     sql.execute("CREATE TABLE price (id integer, n numeric); INSERT INTO price VALUES (1, 0), (2, NULL), (3, 7)")
     try:

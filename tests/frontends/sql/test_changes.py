@@ -31,7 +31,7 @@ def rows(sql: SqlSession, columns: str = "*") -> list[tuple[Any, ...]]:
     return sql.execute(f"SELECT {columns} FROM item ORDER BY id").fetchall()
 
 
-def test_insert_values_and_defaults(sql: SqlSession) -> None:
+def test_insert_fills_in_defaults(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE d (id serial PRIMARY KEY, a integer DEFAULT 7, b text DEFAULT 'x', "
                 "c integer GENERATED ALWAYS AS (a * 2) STORED)")
     result = sql.execute("INSERT INTO d (a, b) VALUES (1, 'p'), (DEFAULT, DEFAULT) RETURNING *")
@@ -47,7 +47,7 @@ def test_insert_from_a_query_sees_the_table_as_it_was(sql: SqlSession) -> None:
     assert rows(sql, "id, name")[3:] == [(11, "one!"), (12, "two!"), (13, "three!")]
 
 
-def test_insert_of_the_row_that_has_a_key(sql: SqlSession) -> None:
+def test_insert_takes_a_row_found_by_its_key(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE copy (id integer PRIMARY KEY, name text)")
     for number in (1, 2, 9):
         sql.execute("INSERT INTO copy SELECT id, name FROM item WHERE id = ?", (number,))
@@ -152,7 +152,7 @@ def test_an_index_made_over_rows_is_used(sql: SqlSession) -> None:
     assert sorted(sql.execute("SELECT id FROM item WHERE grp = 10").fetchall()) == [(1,), (2,)]
 
 
-def test_as_of_system_time(sql: SqlSession) -> None:
+def test_as_of_system_time_reads_the_earlier_row(sql: SqlSession) -> None:
     before = sql.session._database.timestamp
     sql.execute("UPDATE item SET name = 'changed'")
     assert sql.execute(f"SELECT name FROM item AS OF SYSTEM TIME '{before}' WHERE id = 1").scalar() == "one"
@@ -191,7 +191,7 @@ def test_a_list_is_an_array_or_a_document_as_its_place_asks(sql: SqlSession) -> 
                        ([], [], [1, {"a": 2}])).fetchone() == ([], [], [1, {"a": 2}])
 
 
-def test_many_rows_of_mixed_types(sql: SqlSession) -> None:
+def test_a_batch_of_mixed_types_is_converted_or_refused_whole(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE mixed (id integer PRIMARY KEY, n numeric, j jsonb, d date)")
     rows = [(1, 1, [], "2024-01-01"), (2, 2.5, {"a": 1}, datetime.date(2024, 1, 2)), (3, None, None, None),
             (4, Decimal("3.10"), [1], "2024-01-04"), (5, 1 << 70, ["a", 1], None), (6, "4.5", "5", None)]
@@ -231,7 +231,7 @@ def test_a_session_knows_the_numbers_of_its_rows(sql: SqlSession) -> None:
 @pytest.mark.parametrize(("name", "text"), [
     ("ticket", "TICKET"), ("ticket", "Public.Ticket"), ('"My.Ticket"', '"My.Ticket"'),
     ('"My.Ticket"', 'public."My.Ticket"'), ('"Ticket"', '"Ticket"'), ('"Ticket"', "Ticket")])
-def test_sequences_by_their_names(sql: SqlSession, name: str, text: str) -> None:
+def test_names_of_sequences_are_read_as_in_postgresql(sql: SqlSession, name: str, text: str) -> None:
     """As PostgreSQL reads them; the last one as earlier releases did."""
     sql.execute(f"CREATE SEQUENCE {name}; CREATE TABLE desk (id integer DEFAULT nextval('{text}'), t text)")
     assert sql.execute("INSERT INTO desk (t) VALUES ('a') RETURNING id").scalar() == 1

@@ -27,7 +27,8 @@ def thrice(connection: dbapi.Connection, text: str, *values: object) -> list[Any
 
 
 @pytest.mark.parametrize("text", ["SELECT f(?)", "SELECT count(*) + 2 FROM t WHERE id = ? AND at < now()"])
-def test_they_need_no_session(connection: dbapi.Connection, monkeypatch: pytest.MonkeyPatch, text: str) -> None:
+def test_queries_of_functions_and_time_need_no_session(connection: dbapi.Connection, monkeypatch: pytest.MonkeyPatch,
+                                                       text: str) -> None:
     connection.execute(FUNCTION.format("IF x > 0 THEN x := x + 1; END IF; RETURN x"))
     thrice(connection, text, 1)
     monkeypatch.delattr(Session, "context")

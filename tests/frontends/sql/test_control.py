@@ -9,7 +9,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.fast.control import Control
 
 
-def test_tags_notices_and_errors() -> None:
+def test_fast_control_statements_give_the_same_tags_notices_and_errors() -> None:
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
         sql = db.session().frontend("sql")
         sql.execute("CREATE TABLE t (id integer PRIMARY KEY, up integer REFERENCES t INITIALLY DEFERRED)")

@@ -76,7 +76,7 @@ def test_a_cursor_takes_parameters_and_for_update(sql: SqlSession) -> None:
     assert ids(sql, "FETCH ALL FROM a") == [4, 5]
 
 
-def test_how_long_they_live(sql: SqlSession) -> None:
+def test_a_cursor_ends_with_its_transaction_unless_it_is_held(sql: SqlSession) -> None:
     with pytest.raises(e.NoActiveTransaction):
         sql.execute("DECLARE a CURSOR FOR SELECT 1")
     sql.execute("BEGIN; DECLARE a CURSOR FOR SELECT 1; DECLARE held CURSOR WITH HOLD FOR SELECT id FROM c ORDER BY id")

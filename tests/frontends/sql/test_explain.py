@@ -33,7 +33,7 @@ def test_a_point_read_shows_its_scan_and_filter(database: phantomdb.Database) ->
     assert shown[-1] == "Executor: rows"
 
 
-def test_a_query_over_everything(database: phantomdb.Database) -> None:
+def test_a_complex_query_shows_its_nodes_and_executor(database: phantomdb.Database) -> None:
     shown = lines(database, "EXPLAIN SELECT b, count(*) FROM t GROUP BY b ORDER BY 2 DESC LIMIT 3")
     assert [line.replace("->", "").split()[0] for line in shown if "->" in line or not line.startswith(" ")] == [
         "Limit", "Sort", "Project", "Aggregate", "Scan", "Fast", "Executor:"]

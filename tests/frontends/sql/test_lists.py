@@ -29,7 +29,7 @@ def sql() -> Iterator[SqlSession]:
 
 
 @pytest.mark.parametrize("type_", VALUES)
-def test_membership_in_an_array(sql: SqlSession, type_: str) -> None:
+def test_any_and_all_look_up_a_long_array(sql: SqlSession, type_: str) -> None:
     value = VALUES[type_]
     sql.execute(f"CREATE TABLE item (id integer PRIMARY KEY, a {type_})")
     sql.execute_many("INSERT INTO item VALUES (?, ?)", [(n, value(n) if n % 10 else None) for n in range(300)])
@@ -48,7 +48,7 @@ def test_membership_in_an_array(sql: SqlSession, type_: str) -> None:
 
 
 @pytest.mark.parametrize("type_", VALUES)
-def test_a_long_list_in_the_text(sql: SqlSession, type_: str) -> None:
+def test_in_looks_up_a_long_list(sql: SqlSession, type_: str) -> None:
     value = VALUES[type_]
     sql.execute(f"CREATE TABLE item (id integer PRIMARY KEY, a {type_})")
     sql.execute_many("INSERT INTO item VALUES (?, ?)", [(n, value(n) if n % 10 else None) for n in range(300)])
@@ -62,7 +62,7 @@ def test_a_long_list_in_the_text(sql: SqlSession, type_: str) -> None:
         assert sql.execute(f"SELECT count(*) FROM item WHERE a NOT IN ({items}, NULL)").fetchall() == [(0,)]
 
 
-def test_more_constants_than_a_statement_has_parameters(sql: SqlSession) -> None:
+def test_a_list_may_be_longer_than_the_limit_of_parameters(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE item (id integer PRIMARY KEY, a integer)")
     sql.execute("INSERT INTO item SELECT n, n FROM generate_series(1, 1000) n")
     numbers = ", ".join(map(str, range(100_000)))
@@ -86,7 +86,7 @@ def test_errors_keep_their_places(sql: SqlSession) -> None:
 
 
 @pytest.mark.parametrize("count", [1, 2, 49, 50, 1500])
-def test_a_list_of_rows(sql: SqlSession, count: int) -> None:
+def test_a_list_of_rows_is_looked_up_by_the_key(sql: SqlSession, count: int) -> None:
     """(a, b) IN ((1, 'x1'), ...): by the key, and looked up when there are many."""
     sql.execute("CREATE TABLE item (a integer, b text, c integer, PRIMARY KEY (a, b))")
     sql.execute("INSERT INTO item SELECT n, 'x' || n, CASE WHEN n % 10 > 0 THEN n END FROM generate_series(0, 1999) n")
@@ -128,7 +128,7 @@ def test_a_choice_is_a_list(sql: SqlSession) -> None:
 
 
 @pytest.mark.parametrize("type_", ["integer", "text", "date", "double precision"])
-def test_arrays_that_share_elements_with_a_long_one(sql: SqlSession, type_: str) -> None:
+def test_overlap_with_a_long_array_is_looked_up(sql: SqlSession, type_: str) -> None:
     value = VALUES[type_]
     sql.execute(f"CREATE TABLE item (id integer PRIMARY KEY, a {type_}[])")
     given = [None, [], [None], *([value(n), value(n + 1)] for n in range(150)), [value(3), None]]

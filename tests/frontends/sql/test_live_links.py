@@ -61,8 +61,8 @@ def test_no_change_is_missed(db: phantomdb.Database, monkeypatch: pytest.MonkeyP
     links._query.cache_clear()
 
 
-def test_a_commit_between_reading_a_link_and_watching_it(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
-                                                         ) -> None:
+def test_a_commit_between_reading_and_watching_a_link_is_seen(db: phantomdb.Database,
+                                                              monkeypatch: pytest.MonkeyPatch) -> None:
     live, register = db.live(NARROWED[2]), LiveResult._register
     live.next(0)
 

@@ -103,7 +103,7 @@ def test_nowait_and_timeouts_refuse_a_locked_row(sql: SqlSession, other: SqlSess
     assert len(rows(other, "SELECT * FROM job FOR UPDATE NOWAIT")) == 4
 
 
-def test_a_queue_by_skip_locked(sql: SqlSession, other: SqlSession) -> None:
+def test_skip_locked_gives_each_worker_another_row(sql: SqlSession, other: SqlSession) -> None:
     text = "SELECT id FROM job WHERE state = 'open' ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
     third = another(sql)
     for session in (sql, other, third):
@@ -134,7 +134,7 @@ def test_rows_outside_of_the_answer_are_free(sql: SqlSession, other: SqlSession)
     sql.session.commit()
 
 
-def test_tables_of_a_join(sql: SqlSession, other: SqlSession) -> None:
+def test_for_update_of_locks_only_the_named_tables(sql: SqlSession, other: SqlSession) -> None:
     sql.execute("BEGIN")
     text = "SELECT part.id FROM part JOIN job ON job.id = part.job WHERE job.id = 2 FOR UPDATE OF part"
     assert rows(sql, text) == [(12,)]
@@ -158,7 +158,7 @@ def test_a_later_statement_that_waited_for_a_change_fails_at_once(sql: SqlSessio
     "SELECT * FROM (SELECT * FROM job) x FOR UPDATE",
     "SELECT 1 UNION (SELECT id FROM job FOR UPDATE)", "INSERT INTO part SELECT id, id, 1 FROM job FOR UPDATE",
     "CREATE VIEW w AS SELECT * FROM job FOR UPDATE"])
-def test_what_cannot_be_locked(sql: SqlSession, text: str) -> None:
+def test_aggregates_and_distinct_cannot_be_locked(sql: SqlSession, text: str) -> None:
     with pytest.raises(e.FeatureNotSupported):
         sql.execute(text)
 

@@ -57,7 +57,7 @@ def ids(sql: SqlSession, rest: str) -> list[int]:
     return [row[0] for row in sql.execute(f"SELECT id FROM t {rest}").fetchall()]
 
 
-def test_order_conditions_and_groups_with_and_without_an_index(sql: SqlSession) -> None:
+def test_nan_and_infinity_sort_and_group_alike_with_an_index(sql: SqlSession) -> None:
     for _ in range(2):
         assert ids(sql, "ORDER BY n") == [3, 4, 2, 1, 5]
         assert ids(sql, "WHERE n > 5 ORDER BY n DESC") == [1, 2]
@@ -76,7 +76,7 @@ def test_aggregates_pass_on_nan_and_infinity(sql: SqlSession) -> None:
     assert of("sum(m), max(m)", "true") == ["NaN", "NaN"]
 
 
-def test_parameters_the_first_time_and_by_the_fast_way(sql: SqlSession) -> None:
+def test_special_parameters_work_on_both_paths(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE p (id integer PRIMARY KEY, n numeric, m numeric(6,2))")
     for number in range(3):
         sql.execute("INSERT INTO p VALUES (?, ?, ?)", (number, INFINITY, NAN))

@@ -40,7 +40,8 @@ VALUES = [
 
 
 @pytest.mark.parametrize("column, value, stored", VALUES, ids=repr)
-def test_values_of_other_libraries(connection: dbapi.Connection, column: str, value: Any, stored: Any) -> None:
+def test_values_of_other_libraries_are_taken(connection: dbapi.Connection, column: str, value: Any,
+                                             stored: Any) -> None:
     for _ in range(3):                                       # the first time it is planned, then there is a shorter way
         assert connection.execute(f"INSERT INTO item ({column}) VALUES (?) RETURNING {column}", [value]).fetchone() == (
             stored,)
@@ -51,7 +52,7 @@ def test_values_of_other_libraries(connection: dbapi.Connection, column: str, va
         assert connection.execute(f"SELECT count(*) FROM item WHERE {column} = ?", (value,)).fetchone() == (8,)
 
 
-def test_arrays_and_rows_of_frames(connection: dbapi.Connection) -> None:
+def test_arrays_and_rows_of_frames_are_taken(connection: dbapi.Connection) -> None:
     frame = pd.DataFrame({"i": [1, 2, 3], "t": pd.to_datetime(["2024-01-01", None, "2024-01-03"]),
                           "x": ["a", None, "c"]})
     connection.executemany("INSERT INTO item (i, t, x) VALUES (?, ?, ?)", list(frame.astype(object).to_numpy()))
@@ -79,7 +80,7 @@ def test_what_cannot_be_sent_leaves_the_transaction_as_it_was(connection: dbapi.
     assert connection.execute("SELECT count(*) FROM item").fetchone() == (2,)
 
 
-def test_moments_and_times_with_a_zone(tmp_path: Path) -> None:
+def test_zoned_moments_and_times_are_converted_or_refused(tmp_path: Path) -> None:
     def zone(hours: int) -> datetime.timezone:
         return datetime.timezone(datetime.timedelta(hours=hours))
 

@@ -54,7 +54,7 @@ def test_modes_of_begin_come_too_late(sql: SqlSession) -> None:
     assert kept(sql) == [1]
 
 
-def test_in_a_transaction_they_are_part_of_it(sql: SqlSession) -> None:
+def test_a_text_inside_a_transaction_is_part_of_it(sql: SqlSession) -> None:
     sql.execute("BEGIN; INSERT INTO t VALUES (1); INSERT INTO t VALUES (2)")
     sql.execute("INSERT INTO t VALUES (3); INSERT INTO t VALUES (4)")
     assert sql.session.in_transaction
@@ -62,7 +62,7 @@ def test_in_a_transaction_they_are_part_of_it(sql: SqlSession) -> None:
     assert kept(sql) == []
 
 
-def test_one_that_meets_a_conflict_runs_again(sql: SqlSession) -> None:
+def test_a_text_that_meets_a_conflict_runs_again(sql: SqlSession) -> None:
     other = SqlSession(sql.session.another())
     sql.execute("CREATE TABLE n (a integer); INSERT INTO n VALUES (0); CREATE SEQUENCE runs")
     execute, runs = sql.run, []
@@ -78,7 +78,7 @@ def test_one_that_meets_a_conflict_runs_again(sql: SqlSession) -> None:
     assert sql.execute("SELECT a FROM n").fetchall() == [(22,)]
 
 
-def test_more_than_the_memory_of_a_transaction_takes() -> None:
+def test_a_text_may_exceed_the_memory_of_a_transaction() -> None:
     with phantomdb.open("/db", file_system=phantomdb.core.filesystems.MemoryFileSystem(), durability="none",
                         memtable_bytes=1 << 20) as db:
         sql = SqlSession(db.session())

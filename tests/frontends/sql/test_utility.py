@@ -53,7 +53,7 @@ def test_begin_sets_isolation_and_access(sql: SqlSession, text: str, isolation: 
     assert show(sql, "transaction_read_only") == is_read_only
 
 
-def test_a_transaction_that_only_reads(sql: SqlSession) -> None:
+def test_a_read_only_transaction_refuses_writes(sql: SqlSession) -> None:
     sql.execute("BEGIN READ ONLY")
     with pytest.raises(e.ReadOnlyTransaction):
         sql.execute("INSERT INTO t VALUES (1)")
@@ -221,7 +221,7 @@ def test_reset_restores_defaults(sql: SqlSession) -> None:
     ("SET default_transaction_isolation = 'none'", e.InvalidParameterValue), ("SET timezone", e.SyntaxFailure),
     ("SET timezone =", e.SyntaxFailure), ("SET timezone = 'UTC' x", e.SyntaxFailure), ("SHOW", e.SyntaxFailure),
 ])
-def test_settings_that_cannot_be(sql: SqlSession, text: str, kind: type[Exception]) -> None:
+def test_wrong_settings_are_refused_and_change_nothing(sql: SqlSession, text: str, kind: type[Exception]) -> None:
     before = dict(sql.session.settings)
     with pytest.raises(kind):
         sql.execute(text)
@@ -355,7 +355,7 @@ def test_each_thread_has_a_session(database: phantomdb.Database) -> None:
         assert again.sql("SELECT count(*) FROM t").scalar() == 0
 
 
-def test_sql_in_a_transaction_of_the_program(database: phantomdb.Database) -> None:
+def test_sql_shares_a_transaction_with_keys(database: phantomdb.Database) -> None:
     with database.transaction() as txn:
         txn.kv.put(b"k", b"v")
         txn.sql("INSERT INTO t VALUES (?, ?)", (1, "a"))
@@ -389,7 +389,7 @@ def test_a_frontend_is_found_by_its_name(database: phantomdb.Database) -> None:
         database.frontend("klingon")
 
 
-def test_a_frontend_that_is_installed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_installed_frontend_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     class Entry:
         @staticmethod
         def load() -> Any:

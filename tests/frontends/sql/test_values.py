@@ -120,7 +120,7 @@ def test_set_config_lasts_for_the_session_or_the_transaction(sql: SqlSession) ->
     assert sql.execute("SELECT set_config('lock_timeout', '2000', false)").scalar() == "2s"
 
 
-def test_assignment_of_a_row(sql: SqlSession) -> None:
+def test_update_assigns_a_row_of_columns(sql: SqlSession) -> None:
     sql.execute("BEGIN")
     sql.execute("UPDATE j SET (id, t) = (SELECT id + 10, 'q') WHERE id = 1")
     sql.execute("UPDATE j SET (t, a) = (SELECT o.t || 'x', array[9] FROM j o WHERE o.id = j.id) WHERE id = 11")
@@ -129,7 +129,7 @@ def test_assignment_of_a_row(sql: SqlSession) -> None:
     sql.execute("ROLLBACK")
 
 
-def test_included_columns_of_an_index(sql: SqlSession) -> None:
+def test_an_index_records_included_columns(sql: SqlSession) -> None:
     sql.execute("CREATE INDEX j_t ON j (t) INCLUDE (id, a)")
     text = "SELECT pg_get_indexdef('j_t'::regclass), pg_get_indexdef('j_t'::regclass, 3, true)"
     assert sql.execute(text).fetchall() == [("CREATE INDEX j_t ON public.j USING btree (t) INCLUDE (id, a)", "a")]

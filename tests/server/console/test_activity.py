@@ -49,7 +49,7 @@ def test_only_an_admin_lists_keys_and_takes_roles(tmp_path: Path) -> None:
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_the_pages_in_a_browser(client: Client, tmp_path: Path) -> None:
+def test_the_activity_page_cancels_a_statement(client: Client, tmp_path: Path) -> None:
     browser = Browser(str(client.base_url).rstrip("/"), tmp_path / "profile")
 
     def shows(name: str, *texts: str) -> None:

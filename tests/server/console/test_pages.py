@@ -77,7 +77,7 @@ def browser(client: Client, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_a_query_by_keyboard_alone(browser: Browser) -> None:
+def test_a_query_is_run_and_charted_by_keyboard_alone(browser: Browser) -> None:
     ready(browser).query("SELECT carrier, count(*) FROM flight WHERE id < 100 GROUP BY 1 ORDER BY 1")
     browser.wait("answer", lambda: browser.cells() == [["AA", "33"], ["DL", "33"], ["UA", "33"]])
     for _ in range(6):                                       # out of the editor, over the line below it, to the tabs
@@ -209,7 +209,7 @@ def test_dates_of_documents_are_written_as_in_mongodbs_shell(browser: Browser) -
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_other_words_of_mongodbs_shell(browser: Browser) -> None:
+def test_calls_of_mongodbs_shell_are_translated(browser: Browser) -> None:
     ready(browser)
     given = ['db.getCollection("a b").find({n: NumberInt(2)}).limit(1).count()', "db.a.b.find({n: MinKey}).pretty()",
              'c.count({n: Long(9007199254740993), at: ISODate("2020-01-01 01:02")})']
@@ -223,7 +223,7 @@ def test_other_words_of_mongodbs_shell(browser: Browser) -> None:
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_a_document_that_somebody_else_has_changed(browser: Browser, client: Client) -> None:
+def test_an_edit_conflict_shows_both_versions(browser: Browser, client: Client) -> None:
     """Both versions are there to see, and the next try is for the new one."""
     def put(**more: object) -> None:
         client.put("/collections/note/1", json=more)
@@ -273,7 +273,7 @@ def test_arrays_are_changed_as_json(browser: Browser, client: Client) -> None:
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_graphql_and_its_subscriptions(browser: Browser, client: Client) -> None:
+def test_graphql_queries_and_subscriptions_run_in_the_page(browser: Browser, client: Client) -> None:
     ready(browser)
     browser.run("document.querySelector('[value=graphql]').click()")
     browser.run("document.querySelector('.editor').shadowRoot.querySelector('.cm-content').focus()")
@@ -305,7 +305,8 @@ def test_what_the_database_holds_is_text(browser: Browser) -> None:
 @pytest.mark.long
 @pytest.mark.sample
 @pytest.mark.parametrize(("width", "is_dark"), [(1280, False), (320, True)])
-def test_everybody_can_use_it(client: Client, tmp_path: Path, width: int, is_dark: bool) -> None:
+def test_the_console_is_accessible_and_loads_nothing_foreign(client: Client, tmp_path: Path, width: int,
+                                                             is_dark: bool) -> None:
     """No fault that axe finds, nothing that moves by itself, nothing wider than the page, nothing from elsewhere."""
     from axe_core_python.selenium import Axe
     browser = Browser(str(client.base_url).rstrip("/"), tmp_path / "profile", width, 700, is_dark=is_dark)

@@ -160,7 +160,7 @@ def test_the_key_stays_in_view(browser: Browser) -> None:
     assert browser.run("return document.querySelector('.grid').scrollLeft") > 0 and browser.run(left) == before
 
 
-def test_a_table_by_hand_and_one_out_of_a_file(browser: Browser, client: Client, files: Path) -> None:
+def test_tables_are_made_by_form_and_from_a_file(browser: Browser, client: Client, files: Path) -> None:
     ready(browser, "/#/new")
     click(browser, "By hand")
     browser.run("document.getElementById('name').focus()")
@@ -177,7 +177,7 @@ def test_a_table_by_hand_and_one_out_of_a_file(browser: Browser, client: Client,
     assert client.rows("SELECT sum(length)::text FROM my_rivers") == [["2327.5"]]
 
 
-def test_a_file_that_asks_how_it_is_read(browser: Browser, client: Client, files: Path) -> None:
+def test_an_ambiguous_file_asks_how_it_is_read(browser: Browser, client: Client, files: Path) -> None:
     (files / "trips.csv").write_text("id,day\n1,01/02/2024\n", "utf-8")
     ready(browser, "/#/new")
     browser.driver.find_element("css selector", "input[type=file]").send_keys(str(files / "trips.csv"))

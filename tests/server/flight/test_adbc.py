@@ -34,7 +34,7 @@ def test_values_go_both_ways(server: Server) -> None:
         assert cursor.adbc_execute_schema("SELECT i, n FROM every").types == [pa.int32(), pa.decimal128(9, 2)]
 
 
-def test_numerics_without_a_precision(server: Server) -> None:
+def test_numerics_without_a_precision_are_rounded_or_refused(server: Server) -> None:
     server.db.sql("CREATE TABLE free (id integer PRIMARY KEY, n numeric); "
                   "INSERT INTO free VALUES (1, 0.66666666666666666666), (2, 1e25)")
     with adbc(server.flight, server.keys["reader"]) as (_, cursor):

@@ -43,7 +43,7 @@ def ask(client: Client, query: str | None = None, id_: str | None = None, **more
     return answer["errors"][0]["extensions"]["code"] if "errors" in answer else answer["data"]
 
 
-def test_by_id_and_by_text(client: Client) -> None:
+def test_an_operation_runs_by_its_id_or_its_text(client: Client) -> None:
     assert (ask(client, id_="r1"), ask(client, id_="a1")) == ({"item": [{"id": 1}]}, {"item": [{"name": "one"}]})
     assert ask(client, id_=sha256(DOCUMENT.encode()).hexdigest(), operationName="Count") == ask(
         client, DOCUMENT, operationName="Count") == {"itemAggregate": {"count": 3}}

@@ -142,7 +142,7 @@ def test_subscriptions_come_as_server_sent_events(client: Client) -> None:
 
 # -------------------------------------------------------------------- WebSockets
 
-def test_several_operations_on_one_socket(client: Client) -> None:
+def test_one_socket_carries_several_operations(client: Client) -> None:
     with begun(client) as peer:
         peer.subscribe("a", "subscription { flightById(id: 1) { miles } }")
         assert peer.next() == {"id": "a", "type": "next", "payload": {"data": {"flightById": {"miles": 2475}}}}
@@ -170,8 +170,8 @@ ENDLESS = {"id": "1", "type": "subscribe", "payload": {"query": "subscription { 
     ([INIT, {"type": "?"}], 4400),
     ([INIT, {"type": "subscribe", "id": "1"}], 4400), ([], 4408),
     ([{**INIT, "payload": {"Authorization": "Bearer nobody"}}], 4403)])
-def test_what_breaks_the_protocol(client: Client, monkeypatch: pytest.MonkeyPatch, messages: list[Any], code: int
-                                  ) -> None:
+def test_a_breach_of_the_protocol_closes_with_its_code(client: Client, monkeypatch: pytest.MonkeyPatch,
+                                                       messages: list[Any], code: int) -> None:
     if not messages:
         monkeypatch.setattr(websocket, "INIT_TIMEOUT_S", 0.1)
     with raw(client) as peer:
@@ -189,7 +189,7 @@ def wait_for_nobody(client: Client) -> None:
     until(lambda: client.service.database.queries.live.watcher_count == 0)
 
 
-def test_nothing_is_left_of_who_has_gone(client: Client) -> None:
+def test_a_closed_socket_leaves_nothing_behind(client: Client) -> None:
     with begun(client) as peer:
         for number in range(20):
             peer.subscribe(str(number), "subscription ($id: Int!) { flightById(id: $id) { id } }", id=number)

@@ -72,7 +72,7 @@ def test_commits_of_many_clients_share_their_waits(db: Any, shared: list[int]) -
     assert sum(shared) > 40 * CLIENTS, "most are known"
 
 
-def test_all_count_on_one_row(db: Any) -> None:
+def test_concurrent_increments_of_one_row_all_count(db: Any) -> None:
     """Those that meet another one are tried again."""
     def work(_: int) -> list[Any]:
         return [db.sql("UPDATE item SET n = n + 1 WHERE id = ? RETURNING n", [0]).scalar() for _ in range(20)]
@@ -116,7 +116,7 @@ def test_keys_are_written_by_many(server: NodeServer, db: Any, shared: list[int]
         b"large %d" % me: bytes(100_000) for me in range(CLIENTS)}
 
 
-def test_errors_and_changes_of_nothing(db: Any, shared: list[int]) -> None:
+def test_errors_and_empty_changes_leave_the_rows_right(db: Any, shared: list[int]) -> None:
     db.sql("CREATE TABLE part (id integer PRIMARY KEY, item integer REFERENCES item)")
     for number in range(1, 4):
         db.sql("INSERT INTO item VALUES (?, ?)", [number, 1])
@@ -171,7 +171,7 @@ def test_calls_that_are_sent_ahead_are_answered_in_their_order(server: NodeServe
                 assert answer[4] == (None if number % 3 else [(number - 1,)] if number > 3 else []), number
 
 
-def test_a_reader_may_not(server: NodeServer, db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_reader_may_not_run_a_known_change(server: NodeServer, db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Client, "identify", lambda *_: Caller("guest", phantomdb.core.roles.Role.READER))
     with phantomdb.connect(db.path) as reader:
         for _ in range(3):

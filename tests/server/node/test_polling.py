@@ -23,7 +23,7 @@ class Epoll:
         return [(1, 1)]
 
 
-def test_it_follows_the_pace_of_requests(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_polling_follows_the_pace_of_requests(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(polling, "perf_counter", itertools.count(step=polling.EAGER_S / 10).__next__)
     epoll = Epoll(1000)
     poll = polling.EagerPoll(epoll).poll

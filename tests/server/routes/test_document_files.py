@@ -63,7 +63,7 @@ def test_a_sheet_has_numbers_and_no_formulas(client: Client) -> None:
     assert rows[1][2] == 1 and rows[2][4] is True and rows[3][2] == "9007199254740993" and rows[3][6] == "=1+1"
 
 
-def test_of_whatever_gives_documents(client: Client) -> None:
+def test_any_call_that_gives_documents_can_be_exported(client: Client) -> None:
     pipeline = [{"$group": {"_id": "$even", "count": {"$sum": 1}}}, {"$sort": {"_id": 1}}]
     assert file(client, "many/aggregate", "text/csv", pipeline=pipeline) == b"_id,count\nfalse,6000\ntrue,6000\n"
     answer = client.get("/collections/many", params={"limit": 3, "sort": '{"_id": -1}'}, headers={"accept": "text/csv"})

@@ -60,7 +60,7 @@ def test_documents_are_paged_and_found_by_id(client: Client) -> None:
     assert {"item", "letter"} <= {found["name"] for found in client.get("/collections").json()["collections"]}
 
 
-def test_one_transaction_of_two_languages(client: Client) -> None:
+def test_sql_and_documents_share_a_transaction(client: Client) -> None:
     token = client.post("/transactions").json()["transaction"]
     headers = {"phantom-transaction": token}
     call(client, "item/insert_one", headers=headers, document={"id": 7, "name": "seven"})
@@ -83,7 +83,7 @@ def test_wrong_calls_get_their_status(client: Client, path: str, arguments: dict
     assert call(client, path, status, **arguments)["message"]
 
 
-def test_a_body_that_is_no_object(client: Client) -> None:
+def test_a_body_that_is_no_object_is_refused(client: Client) -> None:
     for text, status in ((b"[]", 422), (b"{", 400), (b"[" * 100_000, 422), (b"\xff", 400)):
         answer: httpx.Response = client.post("/collections/item/find", content=text,
                                              headers={"content-type": "application/json"})

@@ -32,7 +32,7 @@ def test_an_upload_is_previewed_and_makes_a_table(client: Client) -> None:
     assert load(client, FILE, 400, table="fruit")["error"]["code"] == "duplicate_table"
 
 
-def test_a_table_that_is_there(client: Client) -> None:
+def test_an_upload_is_appended_to_an_existing_table(client: Client) -> None:
     data = b"id,day\n1,01/02/2024\n"
     assert "use dates=dmy or dates=mdy" in load(client, data, 422, table="there", mode="append")["error"]["message"]
     assert load(client, data, table="there", mode="append", dates="dmy")["rows"] == 1

@@ -117,7 +117,7 @@ class Sender:
 
 @pytest.mark.parametrize(("part", "requests_min"), [
     pytest.param(0, 900, marks=pytest.mark.sample), *((part, REQUESTS // PARTS) for part in range(1, PARTS + 1))])
-def test_no_request_breaks_it(part: int, requests_min: int) -> None:
+def test_random_requests_get_well_formed_answers(part: int, requests_min: int) -> None:
     """Each gets an answer in time, of the form that was promised."""
     # Drawing a case takes longer than all else, and the first of a strategy longest.
     rounds = settings(max_examples=min(40, requests_min // 100), database=None, deadline=None,

@@ -141,7 +141,7 @@ def test_each_kind_has_its_arrow_type(store: phantomdb.Database, kind: Kind, par
     assert table.column("c").to_pylist() == [[], [None], None]
 
 
-def test_small_numbers_and_intervals(store: phantomdb.Database) -> None:
+def test_small_numbers_and_intervals_keep_their_values(store: phantomdb.Database) -> None:
     kinds = [Kind.INT, Kind.INT, Kind.FLOAT, Kind.INTERVAL]
     codec = RecordCodec(kinds)
     rows = [(-32768, -2**31, 1.5, Interval(14, -3, 5)), (32767, 2**31 - 1, -0.25, Interval(0, 0, -7))]
@@ -187,7 +187,7 @@ def test_composite_descending_keys_are_decoded(store: phantomdb.Database) -> Non
     assert read(store.kv, None, columns[:1], key).column(0).to_pylist() == [None, "b\0", "a"]
 
 
-def test_large_values_and_many_rows(store: phantomdb.Database) -> None:
+def test_large_values_and_many_rows_come_in_full_batches(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.TEXT, Kind.INT])
     rows = [("x" * (number % 7 * 400) + "ä", number) for number in range(3000)] + [("y" * 3_000_000, 1)] * 2
     fill(store, codec, rows)
@@ -234,7 +234,8 @@ def test_a_decimal_that_does_not_fit_reports_the_scale_it_needs(store: phantomdb
     (Kind.DECIMAL, Decimal("1E+40"), {}), (Kind.DECIMAL, Decimal("1.0") / 3, {"precision": 38, "scale": 2}),
     (Kind.INTERVAL, Interval(0, 0, 2**62), {}),
 ])
-def test_values_that_do_not_fit(store: phantomdb.Database, kind: Kind, value: Any, parameters: dict[str, Any]) -> None:
+def test_a_value_that_does_not_fit_its_column_is_refused(store: phantomdb.Database, kind: Kind, value: Any,
+                                                         parameters: dict[str, Any]) -> None:
     codec = RecordCodec([kind])
     fill(store, codec, [(None,), (value,)])
     column = ArrowColumn("c", FROM_RECORD, 0, kind, **parameters)
@@ -245,7 +246,7 @@ def test_values_that_do_not_fit(store: phantomdb.Database, kind: Kind, value: An
         next(reader)
 
 
-def test_elements_of_another_kind(store: phantomdb.Database) -> None:
+def test_an_element_of_another_kind_is_refused(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.ARRAY])
     fill(store, codec, [([1, "a"],)])
     column = ArrowColumn("c", FROM_RECORD, 0, Kind.ARRAY, element=ArrowColumn("", FROM_RECORD, 0, Kind.INT))
@@ -322,7 +323,7 @@ def test_batches_outlive_everything_and_may_be_taken_twice(store: phantomdb.Data
     assert live_batch_count() == before
 
 
-def test_no_rows_and_no_columns(store: phantomdb.Database) -> None:
+def test_batches_may_have_no_rows_or_no_columns(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.TEXT])
     fill(store, codec, [])
     assert read(store.kv, codec, columns_of([Kind.TEXT])).num_rows == 0

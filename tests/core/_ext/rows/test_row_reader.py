@@ -50,7 +50,7 @@ def items(house: House) -> int:
     return table
 
 
-def test_numbers_of_other_modules() -> None:
+def test_copied_constants_equal_those_of_their_modules() -> None:
     assert bytes((CATALOG_PREFIX,)) + VERSION_KEY == b"cv"   # in row_reader.pyx
     assert ROWS_PREFIX == 0x74
     assert (row_reader.FROM_KEY, row_reader.FROM_RECORD, row_reader.FROM_ROW_KEY) == (0, 1, 2)
@@ -78,7 +78,7 @@ def test_any_row_comes_back(data: Any) -> None:
                     assert repr(reader.get(core, (number,))) == repr([wanted])
 
 
-def test_outputs_in_any_order(house: House) -> None:
+def test_outputs_come_in_the_order_asked_for(house: House) -> None:
     table = house.table("t", {"a": TEXT, "b": INT, "c": TEXT, "d": decimal(6, 2)}, key=["d", "b"])
     house.insert(table, ("x", 7, None, Decimal("1.50")))
     with house.transaction() as rows:
@@ -156,7 +156,7 @@ def test_ranges_keep_their_bounds_limit_and_direction(house: House) -> None:
             assert reader.range(core, stop, start) == []
 
 
-def test_many_rows_in_several_buffers(house: House) -> None:
+def test_rows_are_read_across_several_buffers(house: House) -> None:
     table = house.table("t", {"id": INT, "grp": INT}, key=["id"])
     house.index(table, 2)
     house.insert(table, *((number, 5) for number in range(3000)))
@@ -171,7 +171,7 @@ def test_many_rows_in_several_buffers(house: House) -> None:
             assert [row[0] for row in found] == list(range(2999, -1, -1))
 
 
-def test_unique_entries_of_both_forms(house: House) -> None:
+def test_unique_entries_with_and_without_null_find_their_rows(house: House) -> None:
     table = house.table("t", {"id": INT, "a": INT, "b": INT}, key=["id"])
     house.index(table, IndexColumn(2, is_descending=True), 3, is_unique=True)
     house.insert(table, (1, 5, 5), (2, 5, None), (3, 5, None), (4, 6, 1))
@@ -327,7 +327,7 @@ def test_wrong_arguments_are_refused(house: House) -> None:
     assert house.database.store.control.collectable(0, 0)[0] == []
 
 
-def test_a_key_that_is_too_long(house: House) -> None:
+def test_a_key_that_is_too_long_is_refused(house: House) -> None:
     table = house.table("t", {"id": TEXT}, key=["id"])
     with house.transaction() as rows:
         reader = whole(house, rows.layout(table))
@@ -335,7 +335,7 @@ def test_a_key_that_is_too_long(house: House) -> None:
         reader.get(None, ("x" * 70_000,))
 
 
-def test_an_entry_without_its_row(house: House) -> None:
+def test_an_entry_without_its_row_is_corruption(house: House) -> None:
     table = items(house)
     with house.transaction() as rows:
         layout = rows.layout(table)

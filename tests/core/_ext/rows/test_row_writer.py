@@ -74,7 +74,7 @@ def version_of(house: House) -> bytes:
 
 @settings(max_examples=25, deadline=None)
 @given(st.data())
-def test_values_of_all_kinds(data: Any) -> None:
+def test_values_of_all_kinds_are_stored_as_the_layout_encodes_them(data: Any) -> None:
     kinds = data.draw(st.lists(st.sampled_from(sorted(VALUES.keys() - {Kind.ANY})), min_size=1, max_size=5))
     types = [Type(Kind(kind), 64 if kind in (Kind.INT, Kind.FLOAT) else 0,
                   element=BIGINT if kind == Kind.ARRAY else None) for kind in kinds]
@@ -120,7 +120,8 @@ TAKEN: list[tuple[Type, list[Any], list[Any]]] = [
 
 
 @pytest.mark.parametrize("type_, taken, refused", TAKEN, ids=[str(type_) for type_, _, _ in TAKEN])
-def test_what_a_column_takes_as_it_is(house: House, type_: Type, taken: list[Any], refused: list[Any]) -> None:
+def test_a_column_takes_its_own_class_and_refuses_others(house: House, type_: Type, taken: list[Any],
+                                                         refused: list[Any]) -> None:
     table = house.table("t", {"id": INT, "a": type_}, key=["id"])
     insert = inserter(house, table)
     for value in taken:
@@ -212,7 +213,7 @@ def test_large_values_go_to_the_value_log(house: House) -> None:
     assert house.rows(table) == [(1, text + "y"), (2, text + "y")]
 
 
-def test_a_key_that_is_too_long(house: House) -> None:
+def test_a_key_that_is_too_long_is_refused(house: House) -> None:
     table = house.table("t", {"id": INT, "a": TEXT}, key=["id"])
     house.index(table, 2)
     with pytest.raises(LimitExceeded):
@@ -233,7 +234,7 @@ def test_two_transactions_write_one_unique_key(house: House, isolation: Any) -> 
     house.check(table)
 
 
-def test_a_transaction_of_a_known_catalog(house: House) -> None:
+def test_a_transaction_begins_only_under_the_known_catalog(house: House) -> None:
     table = numbers(house)
     store, version = house.database.store, version_of(house)
     fence = bytes((CATALOG_PREFIX,)) + fence_key(table)
@@ -269,7 +270,7 @@ def test_errors_are_those_of_the_writer(house: House) -> None:
 # -------------------------------------------------------------------- keys in order
 
 @pytest.mark.parametrize("seed", range(6))
-def test_rows_in_and_out_of_order(house: House, seed: int) -> None:
+def test_rows_in_any_order_equal_a_dictionary(house: House, seed: int) -> None:
     """Against a dictionary; some rows are there already, others are written by the transaction itself."""
     draw = random.Random(seed)
     table = numbers(house, is_unique=False)

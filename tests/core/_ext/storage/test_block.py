@@ -53,7 +53,7 @@ def test_seek_finds_the_first_entry_not_before_the_key(entries: list[Entry], key
 
 @pytest.mark.parametrize("key_size", [0, 1, LONG_KEY_BYTES, LONG_KEY_BYTES + 1, 65535, 65536, 65537, 131071])
 @pytest.mark.parametrize("value_size", [0, 1, 65535, 65536, 70000])
-def test_sizes_at_the_edges(key_size: int, value_size: int) -> None:
+def test_keys_and_values_of_edge_sizes_are_read_back(key_size: int, value_size: int) -> None:
     entries = [(b"k" * key_size, 7, 0, b"x" * value_size)]
     if key_size < 131071:
         entries.append((b"k" * key_size + b"z", 6, 1, b""))

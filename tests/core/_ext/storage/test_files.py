@@ -322,7 +322,7 @@ def test_exceptions_cross_the_bridge_as_statuses(raised: BaseException, expected
         assert caught.value.path == "p"              # type: ignore[attr-defined]
 
 
-def test_exceptions_of_bridged_files() -> None:
+def test_an_exception_of_a_bridged_file_keeps_errno_and_path() -> None:
     class Opens(Broken):
         def open(self, path: str, mode: int) -> Broken:
             return Broken(OSError(errno.EIO, "bad"))

@@ -105,8 +105,9 @@ def test_records_come_back_in_order(folder: Path) -> None:
 @given(sessions=st.lists(st.lists(st.one_of(st.integers(0, 200), st.integers(3900, 4200), st.integers(0, 20_000)),
                                   max_size=12), min_size=1, max_size=4),
        bridged=st.booleans(), syncs_commits=st.booleans(), prepare=st.booleans())
-def test_any_sizes_over_several_sessions(tmp_path_factory: pytest.TempPathFactory, sessions: list[list[int]],
-                                         bridged: bool, syncs_commits: bool, prepare: bool) -> None:
+def test_records_of_any_size_are_recovered_over_several_sessions(tmp_path_factory: pytest.TempPathFactory,
+                                                                 sessions: list[list[int]], bridged: bool,
+                                                                 syncs_commits: bool, prepare: bool) -> None:
     directory: Path | str = "/" if bridged else tmp_path_factory.mktemp("log")
     fs: FileSystem = BridgedFileSystem(MemoryFileSystem()) if bridged else PosixFileSystem()
     expected: list[tuple[int, bytes]] = []
@@ -121,7 +122,7 @@ def test_any_sizes_over_several_sessions(tmp_path_factory: pytest.TempPathFactor
         log.close()
 
 
-def test_the_bytes_on_disk(folder: Path) -> None:
+def test_a_segment_has_the_documented_bytes(folder: Path) -> None:
     log = open_log(folder)
     log.wait_durable(log.append(b"first", 11))
     log.append(b"second..9", 12)
@@ -150,7 +151,7 @@ def test_a_record_larger_than_a_segment_gets_one_of_its_own(folder: Path) -> Non
     assert replay(folder) == [1, 2, 3]
 
 
-def test_records_across_the_reading_window(folder: Path) -> None:
+def test_records_across_the_reading_window_are_recovered(folder: Path) -> None:
     log = open_log(folder, segment_bytes=8 << 20)
     sizes = [700_000, 400_000, 2_500_000, 0, 1 << 20, 999_999]
     for ts, size in enumerate(sizes):
@@ -420,7 +421,7 @@ def test_missing_outside_data_is_torn_or_corrupt_by_its_position(folder: Path) -
     assert replay(folder) == [0, 1, 2, 3, 4], "the cut must hold although the record itself is whole"
 
 
-def test_the_first_header_damaged_with_and_without_its_predecessor(folder: Path) -> None:
+def test_a_damaged_first_header_is_an_error_only_without_its_predecessor(folder: Path) -> None:
     log = open_log(folder)
     for ts in range(30):
         log.append(b"p" * 200, ts)              # nothing is synced; segment 2 has 12 records
@@ -557,7 +558,7 @@ def test_threads_share_syncs() -> None:
     assert len(lost.recovered) == 8 * waits
 
 
-def test_many_threads_with_switches_preparation_and_release(folder: Path) -> None:
+def test_no_record_is_lost_while_threads_switch_and_release_segments(folder: Path) -> None:
     log = LogProbe(PosixFileSystem(), folder, SEGMENT, True)
     stop = threading.Event()
 
@@ -602,7 +603,7 @@ def test_opening_reuses_older_segments_only_when_the_first_header_is_on_disk() -
     assert LogSegment(lost, segment_path("/", 2)).header_valid
 
 
-def test_a_full_disk_at_a_switch_and_after() -> None:
+def test_a_full_disk_at_a_switch_loses_no_record() -> None:
     faulty = FaultyFileSystem(MemoryFileSystem())
     log = open_log("/", fs=BridgedFileSystem(faulty))
     written = list(range(FIT - 1))

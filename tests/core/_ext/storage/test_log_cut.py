@@ -54,7 +54,7 @@ def test_the_log_goes_on_where_it_was_cut(tmp_path: Path, kept: int, syncs_commi
     assert replay(tmp_path) == [*range(kept), *range(100, 140)]
 
 
-def test_cuts_one_after_another(tmp_path: Path) -> None:
+def test_repeated_cuts_leave_the_expected_records(tmp_path: Path) -> None:
     log = open_log(tmp_path)
     expected: list[tuple[int, int]] = []         # (start, ts)
     choose = random.Random(3)
@@ -85,7 +85,7 @@ def test_a_cut_outside_the_log_is_refused(tmp_path: Path) -> None:
     log.close()
 
 
-def test_who_waits_for_what_is_cut_is_told(tmp_path: Path) -> None:
+def test_a_waiter_for_a_cut_record_gets_an_error(tmp_path: Path) -> None:
     log = open_log(tmp_path)
     starts = append(log, 0, 3)
     end = log.end_lsn

@@ -144,7 +144,7 @@ def test_an_empty_memtable_scans_as_empty() -> None:
     assert memtable.scan() == [(b"", 7, PUT, b"")] and memtable.timestamps == (7, 7)
 
 
-def test_keys_of_64_kib() -> None:
+def test_keys_of_64_kib_are_stored_and_ordered() -> None:
     long = b"k" * 65535
     memtable, model = build([(long + b"\xff", 1, PUT, b"last"), (long + b"\0", 2, PUT, b"middle"),
                              (long, 3, PUT, b"first"), (long, 4, DELETE, b"")], MIB)
@@ -177,7 +177,7 @@ def test_a_full_arena_ends_where_it_should() -> None:
         assert memtable.used <= capacity
 
 
-def test_the_newest_version_in_long_chains() -> None:
+def test_the_newest_version_is_found_in_long_chains() -> None:
     memtable = MemtableHandle(400_000)
     for ts in (1, 2, 3):
         for i in range(1500):
@@ -186,7 +186,7 @@ def test_the_newest_version_in_long_chains() -> None:
     assert {key: memtable.get(key, NEWEST) for key in newest} == {key: (PUT, ts, b"") for key, ts in newest.items()}
 
 
-def test_a_thousand_versions_of_one_key() -> None:
+def test_each_of_a_thousand_versions_is_found() -> None:
     memtable = MemtableHandle(MIB)
     for ts in range(1, 1001):
         memtable.insert(b"counter", ts, PUT, b"%d" % ts)
@@ -221,7 +221,7 @@ def test_probe_tells_a_wrong_value() -> None:
 
 
 @pytest.mark.parametrize("shuffled", [False, True])
-def test_many_entries_in_and_out_of_order(shuffled: bool) -> None:
+def test_many_entries_are_found_in_any_order_of_insertion(shuffled: bool) -> None:
     memtable = MemtableHandle(8 * MIB)
     fill(memtable, 0, 30_000, shuffled)
     assert probe(memtable, 0, 30_000, shuffled) == 30_000
@@ -231,7 +231,7 @@ def test_many_entries_in_and_out_of_order(shuffled: bool) -> None:
 
 @settings(max_examples=5, deadline=None)
 @given(st.integers(0, 2**40))
-def test_readers_beside_a_writer(first: int) -> None:
+def test_readers_see_right_values_beside_a_writer(first: int) -> None:
     """Enough keys for chains to be long, and new versions that rebuild them under the readers' feet."""
     count, others, rounds = 8000, 500, 6
     total = count * rounds + others * (rounds - 1)
@@ -276,7 +276,7 @@ def test_a_seek_beside_a_writer_does_not_fall_short() -> None:
     assert memtable.entry_count == 12_001
 
 
-def test_inserts_after_the_order_was_restored() -> None:
+def test_inserts_keep_a_restored_order() -> None:
     for late in range(-1, 60, 2):
         memtable = MemtableHandle(64 << 10)
         memtable.defer_order()

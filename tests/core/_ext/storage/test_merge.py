@@ -76,7 +76,7 @@ class Model:
 @settings(max_examples=200, deadline=None)
 @given(source_lists(), st.lists(st.tuples(st.sampled_from(["first", "last", "seek", "seek_before", "next", "next",
                                                           "previous", "previous"]), keys), max_size=40))
-def test_any_moves_in_any_order(sources: list[list[Row]], moves: list[tuple[str, bytes]]) -> None:
+def test_any_moves_equal_the_model(sources: list[list[Row]], moves: list[tuple[str, bytes]]) -> None:
     if len(sources) == 1:
         sources.append([])           # one source is returned as it is; make it a merge
     probe, model = CursorProbe(sources), Model(merged(sources))
@@ -98,7 +98,7 @@ def test_any_moves_in_any_order(sources: list[list[Row]], moves: list[tuple[str,
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_runs_in_one_source_and_moves_that_end_them(seed: int) -> None:
+def test_a_merge_leaves_a_source_when_another_has_the_next_key(seed: int) -> None:
     """Long runs of one source, between which the nearest other one changes: with each seek and each turn, too."""
     choose = random.Random(seed)
     sources: list[list[Row]] = [[] for _ in range(5)]
@@ -192,7 +192,8 @@ def test_reader_sees_what_the_definition_says(sources: list[list[Row]], snapshot
 
 @settings(max_examples=60, deadline=None)
 @given(st.integers(0, 200), st.integers(0, 200), st.booleans(), st.booleans(), st.integers(1, 3))
-def test_hot_keys_of_any_shape(newer: int, older: int, reverse: bool, dead: bool, source_count: int) -> None:
+def test_keys_with_many_versions_are_read_right(newer: int, older: int, reverse: bool, dead: bool,
+                                                source_count: int) -> None:
     versions = [(b"hot", ts, DELETE if dead and ts == older else PUT, b"%d" % ts)
                 for ts in range(newer + older, 0, -1)]
     rows = [(b"cold", 1, PUT, b"x"), *versions, (b"next", 1, PUT, b"y")]

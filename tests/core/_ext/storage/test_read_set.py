@@ -158,13 +158,13 @@ def test_pages_and_repeated_scans_stay_one_range() -> None:
     assert read_set.begin_range(b"000", b"001") == 2            # only the last range is looked at
 
 
-def test_upside_down_is_empty() -> None:
+def test_an_inverted_range_is_empty() -> None:
     read_set = ReadSetProbe()
     read_set.begin_range(b"m", b"c")
     assert read_set.ranges_read() == [(b"m", b"m")]
 
 
-def test_ranges_that_do_not_exist() -> None:
+def test_extending_an_unknown_range_is_refused() -> None:
     read_set = ReadSetProbe()
     read_set.begin_range(b"a", b"b")
     with pytest.raises(InvalidArgument):

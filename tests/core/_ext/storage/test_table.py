@@ -121,7 +121,7 @@ def test_a_cursor_over_tables_walks_like_an_index(versions: list[Entry], seed: i
             assert found == (entries[at] if 0 <= at < len(entries) else None), move
 
 
-def test_an_empty_table_and_one_of_tombstones_only(tmp_path: Path) -> None:
+def test_empty_tables_and_tables_of_tombstones_are_readable(tmp_path: Path) -> None:
     tables, empty = make(tmp_path / "empty", [])
     assert empty.get(b"") is None and list(empty.scan()) == [] and list(empty.scan(b"a", reverse=True)) == []
     TableFile(files, str(tmp_path / "empty")).verify()
@@ -137,7 +137,7 @@ def test_an_empty_table_and_one_of_tombstones_only(tmp_path: Path) -> None:
     assert list(TableScan([only, last, only]).run(reverse=True)) == full[::-1]
 
 
-def test_versions_of_one_key_over_many_blocks(tmp_path: Path) -> None:
+def test_versions_of_one_key_are_found_across_blocks(tmp_path: Path) -> None:
     entries: list[Entry] = [(b"a", 1, PUT, b"first")]
     entries += [(b"hot", ts, PUT, b"%d" % ts * 30) for ts in range(3000, 1000, -1)]
     entries += [(b"hot\0", 1, PUT, b"last")]
@@ -152,7 +152,7 @@ def test_versions_of_one_key_over_many_blocks(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("versions", [1, 2, 7, 8, 9, 10, 300])
-def test_from_key_to_key(tmp_path: Path, versions: int) -> None:
+def test_next_key_skips_all_versions_of_a_key(tmp_path: Path, versions: int) -> None:
     """Whether the versions of a key end in its block, with it, or many blocks later."""
     entries = [(b"%03d" % key, ts, PUT, b"v" * 40) for key in range(100) for ts in range(versions, 0, -1)]
     _, table = make(tmp_path / "table", entries, block_bytes=1024)

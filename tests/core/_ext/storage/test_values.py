@@ -50,7 +50,7 @@ def record_of(key: bytes, value: bytes) -> bytes:
 # ---- round trips
 
 @given(st.lists(st.tuples(st.binary(max_size=20), st.binary(max_size=300)), max_size=30), st.integers(100, 2000))
-def test_round_trips_through_several_files(pairs: list[tuple[bytes, bytes]], file_bytes: int) -> None:
+def test_values_are_read_back_from_several_files(pairs: list[tuple[bytes, bytes]], file_bytes: int) -> None:
     system = BridgedFileSystem(memory_disk())
     values = ValueLogProbe(system, ROOT, file_bytes, 5)
     pointers = [values.append(key, value) for key, value in pairs]
@@ -74,7 +74,7 @@ def test_round_trips_through_several_files(pairs: list[tuple[bytes, bytes]], fil
             file.size <= file_bytes or len(records) == 1)
 
 
-def test_the_bytes_of_a_file(tmp_path: Path) -> None:
+def test_a_value_file_has_the_documented_bytes(tmp_path: Path) -> None:
     values = ValueLogProbe(PosixFileSystem(), str(tmp_path), MIB, 7)
     values.append(b"key", b"value" * 2000)
     values.append(b"", b"")
@@ -85,7 +85,7 @@ def test_the_bytes_of_a_file(tmp_path: Path) -> None:
         header + record_of(b"key", b"value" * 2000) + record_of(b"", b"")
 
 
-def test_values_around_the_copied_size_and_a_big_one(tmp_path: Path) -> None:
+def test_values_around_the_copied_size_are_read_back(tmp_path: Path) -> None:
     values = ValueLogProbe(PosixFileSystem(), str(tmp_path), 8 * MIB)
     sizes = [65536 - RECORD_HEADER - 1 + i for i in range(-2, 3)] + [64 * MIB, 5]
     contents = [os.urandom(size) for size in sizes]
@@ -130,7 +130,7 @@ def test_a_new_file_spares_files_that_exist() -> None:
     assert again.read(pointer) == b"kept"
 
 
-def test_more_files_than_the_table_of_open_files_holds(tmp_path: Path) -> None:
+def test_open_files_stay_within_their_limit(tmp_path: Path) -> None:
     values = ValueLogProbe(PosixFileSystem(), str(tmp_path), 64)
     pointers = [values.append(b"k%d" % i, b"v%d" % i * 20) for i in range(200)]
     descriptors = len(os.listdir("/proc/self/fd")) if os.path.isdir("/proc/self/fd") else None
@@ -249,7 +249,7 @@ def test_a_failed_write_gives_its_place_back_or_ends_the_file(also: str | None) 
 
 
 @pytest.mark.parametrize(("operation", "after"), [("open", 0), ("open", 1), ("pwrite", 0)])
-def test_a_file_that_cannot_be_started(operation: str, after: int) -> None:
+def test_a_file_that_cannot_be_started_leaves_nothing(operation: str, after: int) -> None:
     faulty = FaultyFileSystem(memory_disk())
     values = ValueLogProbe(BridgedFileSystem(faulty), ROOT, MIB)
     faulty.fail(operation, after=after, errno=errno.EIO)
@@ -310,7 +310,7 @@ def test_every_flipped_bit_of_the_header_is_found() -> None:
         disk.flip_bit(path_of(1), offset)
 
 
-def test_a_newer_file_and_a_renamed_one() -> None:
+def test_a_newer_or_renamed_file_is_refused() -> None:
     disk = memory_disk()
     system = BridgedFileSystem(disk)
     values = ValueLogProbe(system, ROOT, MIB)
@@ -380,7 +380,7 @@ def test_records_behind_a_lost_length_are_found_again(second: int) -> None:
 
 
 @pytest.mark.parametrize("in_memory", [False, True])
-def test_pointers_that_make_no_sense(tmp_path: Path, in_memory: bool) -> None:
+def test_malformed_pointers_are_refused(tmp_path: Path, in_memory: bool) -> None:
     system = BridgedFileSystem(memory_disk()) if in_memory else PosixFileSystem()
     directory = ROOT if in_memory else str(tmp_path)
     values = ValueLogProbe(system, directory, MIB)
@@ -400,7 +400,7 @@ def test_pointers_that_make_no_sense(tmp_path: Path, in_memory: bool) -> None:
 
 # ---- threads
 
-def test_concurrent_appends_reads_and_syncs(tmp_path: Path) -> None:
+def test_concurrent_appends_reads_and_syncs_lose_nothing(tmp_path: Path) -> None:
     values = ValueLogProbe(PosixFileSystem(), str(tmp_path), 2 * MIB)
     written: list[list[tuple[bytes, bytes]]] = [[] for _ in range(4)]
     failures: list[BaseException] = []

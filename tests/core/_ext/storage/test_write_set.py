@@ -259,7 +259,7 @@ def test_going_back_again_and_again_builds_no_new_index() -> None:
     assert [row[1] for row in write_set.scan()] == list(range(1, 1001))
 
 
-def test_places_of_a_long_payload() -> None:
+def test_rollbacks_in_a_long_payload_keep_the_earlier_writes() -> None:
     """A rollback begins at the last place that it knows, not at the beginning."""
     write_set, marks = WriteSetProbe(), []
     for i in range(3000):

@@ -65,7 +65,7 @@ def test_json_text_equals_that_of_the_standard_library(value: Any) -> None:
 
 
 @given(DECIMALS)
-def test_json_text_of_decimals(value: Decimal) -> None:
+def test_decimals_keep_their_digits_in_json_text(value: Decimal) -> None:
     text = document.to_json_text(document.encode([value])).decode()
     assert text == f"[{value}]" if value.is_finite() else text == f'["{value}"]'
 
@@ -78,12 +78,12 @@ def test_json_text_of_decimals(value: Decimal) -> None:
     (UUID(int=0x0123456789ABCDEF0123456789ABCDEF), '"01234567-89ab-cdef-0123-456789abcdef"'),
     (Interval(), '"00:00:00"'), ("\x01\x1f\"\\\n", r'"\u0001\u001f\"\\\n"'),
 ])
-def test_json_text_of_what_json_lacks(value: Any, text: str) -> None:
+def test_values_that_json_lacks_become_strings(value: Any, text: str) -> None:
     assert document.to_json_text(document.encode(value)).decode() == text
 
 
 @given(INTERVALS)
-def test_json_text_of_intervals(value: Interval) -> None:
+def test_intervals_become_json_strings(value: Interval) -> None:
     assert document.to_json_text(document.encode(value)).decode() == f'"{value}"'
 
 
@@ -116,7 +116,7 @@ def test_too_deep_nesting_is_refused() -> None:
             read(too_deep)
 
 
-def test_a_list_that_holds_itself() -> None:
+def test_a_list_that_holds_itself_is_refused() -> None:
     endless: list[Any] = []
     endless.append(endless)
     with pytest.raises(LimitExceeded):
@@ -133,7 +133,7 @@ def test_containers_of_each_offset_width_are_read_back(count: int) -> None:
 
 
 @pytest.mark.parametrize("value", [{1: 2}, {1}, object(), [b"".join]])
-def test_what_cannot_be_stored(value: Any) -> None:
+def test_unsupported_values_are_a_type_error(value: Any) -> None:
     with pytest.raises(TypeError):
         document.encode(value)
 

@@ -74,7 +74,7 @@ def test_any_sorts_as_the_model(values: list[Any]) -> None:
     assert [any_order(value) for value in by_key] == sorted(any_order(value) for value in values)
 
 
-def test_classes_of_any_in_their_order() -> None:
+def test_values_of_any_sort_by_their_class() -> None:
     values = [None, float("-inf"), -5, Decimal("-1.5"), -0.5, 0, Decimal("1E-30"), 0.1, 1, 1.5, 2**62, 1e300,
               float("inf"), float("nan"), "", "a", "a\0", "b", {}, {"a": 1}, {"a": 1, "b": 0}, {"a": 2}, [], [None],
               [None, 1], [1], b"", b"\xff", UUID(int=0), UUID(int=2**128 - 1), False, True, datetime.date(2024, 1, 1),

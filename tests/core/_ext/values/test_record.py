@@ -57,7 +57,7 @@ def test_columns_added_later_have_their_defaults(made: tuple[list[Kind], tuple[A
 
 @pytest.mark.parametrize("size", [0, 200, 255, 256, 300, 65535, 65536, 70_000, 5_000_000])
 @pytest.mark.parametrize("count", [1, 2, 30, 31, 32, 200])
-def test_long_fields_and_many_fields(size: int, count: int) -> None:
+def test_long_and_many_fields_are_read_back(size: int, count: int) -> None:
     codec = RecordCodec([Kind.TEXT] + [Kind.INT] * (count - 1))
     row = ("x" * size, *[None if number % 3 else number * 1000 for number in range(count - 1)])
     data = codec.encode(row)

@@ -231,7 +231,7 @@ def test_expired_rows_are_hidden(db: phantomdb.Database) -> None:
     assert by_copy(db, "SELECT max(id) FROM seen") == [(79,)] and made(db) == 2
 
 
-def test_values_that_a_column_cannot_hold(db: phantomdb.Database) -> None:
+def test_values_that_a_copied_column_cannot_hold_stay_exact(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE n (id int PRIMARY KEY, x numeric, d date)")
     db.sql("INSERT INTO n VALUES (1, 1.5, '2020-01-01'), (2, 2, '2020-01-02')")
     assert by_copy(db, "SELECT sum(x) FROM n") == [(Decimal("3.5"),)]
@@ -254,7 +254,7 @@ def test_an_aggregate_computes_its_argument_once(db: phantomdb.Database, aggrega
     assert db.sql("SELECT nextval('n')").fetchall() == [(ROWS + 1,)]
 
 
-def test_products_that_need_more_than_64_bits(db: phantomdb.Database) -> None:
+def test_products_beyond_64_bits_stay_exact(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE m (id int PRIMARY KEY, p numeric(15,2), r numeric(15,2)); INSERT INTO m VALUES (1, 1.5, 2)")
     text, sql, large = "SELECT sum(p * r * r), max(p * r + 0.00001), '19/*for 15*/' FROM m", session_of(db), 10 ** 12
     assert by_copy(db, text, sql) == [(6, Decimal("3.00001"), "19/*for 15*/")] and not db.queries.vector._wide
@@ -263,7 +263,7 @@ def test_products_that_need_more_than_64_bits(db: phantomdb.Database) -> None:
     assert db.queries.vector._wide
 
 
-def test_sums_of_floats_that_are_infinite_or_overflow(db: phantomdb.Database) -> None:
+def test_sums_of_floats_give_infinity_or_an_overflow_error(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE m (id int PRIMARY KEY, x float8); INSERT INTO m VALUES (1, 1e308), (2, 1)")
     text, sql = "SELECT sum(x), avg(x) FILTER (WHERE id = 2), max(sum(x)) OVER () FROM m", session_of(db)
     assert by_copy(db, text, sql) == [(1e308, 1.0, 1e308)] and not db.queries.vector._wide
@@ -282,7 +282,7 @@ def test_a_lookup_in_a_small_table_reads_its_rows(db: phantomdb.Database) -> Non
     assert "column copy" in ways(db, "SELECT sum(id) FROM t WHERE a = 1", sql)[0]
 
 
-def test_a_column_of_a_definition_that_was_rolled_back(db: phantomdb.Database) -> None:
+def test_a_rolled_back_column_leaves_nothing_in_the_copy(db: phantomdb.Database) -> None:
     sql = session_of(db)
     for default, end in ((5, "ROLLBACK"), (7, "COMMIT")):
         sql.execute(f"BEGIN; ALTER TABLE t ADD COLUMN b int DEFAULT {default}")
@@ -334,7 +334,8 @@ def test_a_copy_outlasts_the_window_while_its_table_rests(tmp_path: Path, monkey
         assert by_copy(db) == [(ROWS - 1, ROWS - 1)]
 
 
-def test_a_commit_too_large_for_the_feed(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_commit_too_large_for_the_feed_renews_the_copy(db: phantomdb.Database,
+                                                         monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(changes, "COMMIT_BYTES", 10_000)
     db.queries.copies.changes.advance(-1)
     db.sql("UPDATE t SET a = 2 WHERE id <= 100")
@@ -376,7 +377,7 @@ def test_a_dropped_table_leaves_no_file(db: phantomdb.Database, tmp_path: Path) 
 
 # -------------------------------------------------------------------- spread tables
 
-def test_a_table_that_is_spread_while_it_has_a_copy(db: phantomdb.Database) -> None:
+def test_a_copy_stays_right_when_its_table_is_spread(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE s (id int PRIMARY KEY, a int) PARTITION BY HASH (id)")
     db.sql("INSERT INTO s SELECT i, 1 FROM generate_series(1, 200) AS g(i)")
     text = "SELECT count(*), sum(a) FROM s"

@@ -37,7 +37,7 @@ def test_the_next_program_finds_the_copy(db: phantomdb.Database, tmp_path: Path)
             again.sql("UPDATE t SET a = a + 1 WHERE id = 1")
 
 
-def test_changes_of_a_program_that_ran_no_query(folder: Path) -> None:
+def test_a_stored_copy_catches_up_with_other_programs(folder: Path) -> None:
     with phantomdb.open(folder, durability="none") as db:
         db.sql("DELETE FROM t WHERE id = 1")
     with phantomdb.open(folder, durability="none") as db:
@@ -84,8 +84,8 @@ def test_a_damaged_copy_is_made_anew(folder: Path, pattern: str, damage: Callabl
 
 
 @pytest.mark.parametrize("is_recognized", [True, False])
-def test_damage_that_shows_only_in_a_scan(eager: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
-                                          is_recognized: bool) -> None:
+def test_damage_found_in_a_scan_removes_the_copy(eager: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
+                                                 is_recognized: bool) -> None:
     """DuckDB reads the blocks of a column later than those that describe the table."""
     text = "SELECT max(s || '') FROM t"
     with phantomdb.open(tmp_path, durability="none") as db:
@@ -122,7 +122,7 @@ def test_a_repair_ends_the_copies(folder: Path) -> None:
         assert not db.stats()["column_copies"]
 
 
-def test_a_file_in_place_of_the_folder(folder: Path) -> None:
+def test_a_file_in_place_of_the_folder_costs_no_answer(folder: Path) -> None:
     shutil.rmtree(folder / "column-copies")
     (folder / "column-copies").write_text("")
     with phantomdb.open(folder) as db:
@@ -169,7 +169,7 @@ def test_a_write_that_fails_costs_no_answer(tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("eager")
-def test_a_crash_at_each_step(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_crash_at_any_step_leaves_right_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The folder as it is before and after each step is what a killed program leaves."""
     home, images = tmp_path / "db", list[tuple[Path, list[Any]]]()
     expected = [TOTAL]
@@ -227,7 +227,7 @@ with phantomdb.open(sys.argv[1], query_memory_bytes=64 << 20, block_cache_bytes=
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_a_table_larger_than_memory(tmp_path: Path) -> None:
+def test_a_large_table_is_copied_in_bounded_memory(tmp_path: Path) -> None:
     """It has 400 MB as Arrow."""
     import pyarrow as pa
     import pyarrow.compute as pc

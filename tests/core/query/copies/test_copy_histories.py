@@ -217,7 +217,8 @@ def test_any_history_gives_the_answers_of_the_row_executor(seed: int, tmp_path: 
 
 @pytest.mark.usefixtures("eager")
 @pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 20))])
-def test_the_same_for_a_spread_table(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_any_history_of_a_spread_table_gives_the_answers_of_the_row_executor(seed: int, tmp_path: Path,
+                                                                             monkeypatch: pytest.MonkeyPatch) -> None:
     spread_everything(monkeypatch)
     assert checked_history(seed, tmp_path, monkeypatch)["copy"] > 30
 
@@ -233,8 +234,8 @@ BY_STATISTICS = ("SELECT {0} FROM g ORDER BY 1 LIMIT 1", "SELECT {0} FROM g ORDE
 
 @pytest.mark.usefixtures("eager")
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20))])
-def test_answers_that_duckdb_takes_from_the_statistics_of_row_groups(seed: int, tmp_path: Path,
-                                                                     monkeypatch: pytest.MonkeyPatch) -> None:
+def test_statistics_of_row_groups_give_no_stale_answer(seed: int, tmp_path: Path,
+                                                       monkeypatch: pytest.MonkeyPatch) -> None:
     """A few rows get extreme values and lose them again, in a copy of several row groups."""
     monkeypatch.setattr(copy, "ROW_GROUP", 2048)
     chosen, db = random.Random(seed), phantomdb.open(tmp_path / "db", durability="none")

@@ -82,7 +82,7 @@ def test_a_large_copy_is_not_updated_in_place(db: phantomdb.Database, statements
 
 
 @pytest.mark.usefixtures("eager")
-def test_rows_whose_earlier_versions_are_gone(tmp_path: Path, statements: list[str]) -> None:
+def test_rows_are_replaced_if_their_earlier_versions_are_gone(tmp_path: Path, statements: list[str]) -> None:
     with phantomdb.open(tmp_path / "db", durability="none", retention_s=0.0) as db:
         db.sql("CREATE TABLE t (id int PRIMARY KEY, a int); INSERT INTO t VALUES (1, 1), (2, 1)")
         by_copy(db)

@@ -78,7 +78,7 @@ def test_phantoms_are_refused(db: phantomdb.Database, runs: list[bool], read: st
         one.execute("COMMIT")
 
 
-def test_one_of_two_inserts_of_a_key(db: phantomdb.Database, runs: list[bool]) -> None:
+def test_the_second_of_two_inserts_of_a_key_conflicts(db: phantomdb.Database, runs: list[bool]) -> None:
     write = "INSERT INTO line VALUES (?, ?, ?)"
     one, two = warmed(db, (write, (1, 1, 1)))
     runs.clear()

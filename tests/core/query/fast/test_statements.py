@@ -125,8 +125,8 @@ NOT_FAST = [
 
 @pytest.mark.parametrize("text, parameters", FAST, ids=[text for text, _ in FAST])
 @pytest.mark.parametrize("is_inside", [False, True])
-def test_it_is_fast_and_says_the_same(db: phantomdb.Database, runs: list[bool], text: str, parameters: Any,
-                                      is_inside: bool) -> None:
+def test_a_fast_statement_gives_the_result_of_the_general_path(db: phantomdb.Database, runs: list[bool], text: str,
+                                                               parameters: Any, is_inside: bool) -> None:
     outcomes = []
     for class_ in (SqlSession, UsualWay):
         sql = class_(opened(db).session)
@@ -149,7 +149,7 @@ def test_it_is_fast_and_says_the_same(db: phantomdb.Database, runs: list[bool], 
 
 
 @pytest.mark.parametrize("text", NOT_FAST)
-def test_it_is_not_fast(db: phantomdb.Database, text: str) -> None:
+def test_other_statements_take_the_general_path(db: phantomdb.Database, text: str) -> None:
     sql = opened(db)
     made = sql.bind(sql._plans.statements(text)[0], (1,)).fast
     assert made is None or isinstance(made, FastQuery | FastChange | SessionChange)       # the row executor's
@@ -455,7 +455,7 @@ def test_a_change_of_the_table_is_noticed(db: phantomdb.Database, runs: list[boo
     assert runs == [True]
 
 
-def test_a_change_inside_the_transaction(db: phantomdb.Database) -> None:
+def test_a_definition_inside_the_transaction_is_noticed(db: phantomdb.Database) -> None:
     sql = opened(db)
     fill(sql)
     text = "SELECT * FROM pair WHERE a = ? AND b = ?"
@@ -474,8 +474,8 @@ def test_a_change_inside_the_transaction(db: phantomdb.Database) -> None:
 @pytest.mark.parametrize("text", [
     "SELECT * FROM pair", "INSERT INTO pair (a, b, c) VALUES (7, 'z', 1) RETURNING *",
     "INSERT INTO pair AS p (a, b, c) VALUES (7, 'z', 1) ON CONFLICT (a, b) DO UPDATE SET c = p.c + 1 RETURNING *"])
-def test_a_change_between_binding_and_running(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, text: str
-                                              ) -> None:
+def test_a_definition_between_binding_and_running_is_noticed(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
+                                                             text: str) -> None:
     sql, other = opened(db), opened(db)
     bind, changes = sql.bind, ["ALTER TABLE pair DROP COLUMN c", "ALTER TABLE pair ADD COLUMN c integer DEFAULT 5"]
 

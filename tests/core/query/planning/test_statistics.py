@@ -58,7 +58,7 @@ def test_common_values_stand_out(database: phantomdb.Database) -> None:
     assert "much" not in made.columns[2].histogram and made.columns[2].distinct_count == 501
 
 
-def test_a_sample_of_a_large_table(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_large_table_is_described_by_a_sample(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(statistics, "SAMPLE_ROWS", 1000)
     fill(database, 5000)
     database.sql("ANALYZE t (a, b)")
@@ -69,7 +69,7 @@ def test_a_sample_of_a_large_table(database: phantomdb.Database, monkeypatch: py
     assert int(str(made.columns[1].histogram[0])) < 100 and int(str(made.columns[1].histogram[-1])) > 4900
 
 
-def test_estimate_of_different_values() -> None:
+def test_distinct_values_are_estimated_from_a_sample() -> None:
     assert figures.distinct_estimate([1, 2, 3], 6, 6) == 3            # all rows were seen
     assert figures.distinct_estimate([2, 2, 2], 6, 600) == 3          # none was seen once: there are no others
     assert figures.distinct_estimate([1, 1, 1], 3, 300) == 300        # a key

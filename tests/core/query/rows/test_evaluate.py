@@ -254,7 +254,7 @@ def test_any_and_all_follow_three_valued_logic(kind: SubqueryKind) -> None:
     ("<", (1, 9), (2, 0), True), ("<", (1, 9), (1, 9), False), ("<=", (1, 9), (1, 9), True),
     ("<", (1, None), (2, 0), True), ("<", (1, None), (1, 0), None), (">", (None, 1), (0, 0), None),
     (">=", (2, 1), (2, 2), False)])
-def test_rows_of_several_values(operator: str, left: Any, right: Any, wanted: Any) -> None:
+def test_rows_of_several_values_compare_with_nulls(operator: str, left: Any, right: Any, wanted: Any) -> None:
     subquery = plan_of(SubqueryKind.ANY, col(1), col(2), operator=operator, width=2)
     assert value(subquery, left, subquery=hook([right])) is wanted
 
@@ -291,7 +291,7 @@ def test_no_recursion_error_for_a_caller_deep_down() -> None:
         deeper(sys.getrecursionlimit() - used - 60)
 
 
-def test_what_is_no_scalar_expression() -> None:
+def test_an_aggregate_is_refused_as_a_scalar_expression() -> None:
     with pytest.raises(FeatureNotSupported, match="AggregateCall"):
         value(AggregateCall(INT, "count", ()))
 

@@ -103,7 +103,7 @@ def explained(sql: SqlSession, query: str, parameters: tuple[Any, ...] = ()) -> 
     ("SELECT o.id, c.name FROM orders o JOIN customer c ON c.id = o.customer_id OR c.id = o.day WHERE o.id IN (5, 6)",
      "Either"),
 ])
-def test_the_access_that_is_taken(shop: SqlSession, bare: SqlSession, query: str, access: str) -> None:
+def test_the_expected_index_is_taken(shop: SqlSession, bare: SqlSession, query: str, access: str) -> None:
     shown = explained(shop, query)
     assert access in shown and "Executor: rows" in shown
     found, expected = shop.execute(query).fetchall(), bare.execute(query).fetchall()
@@ -116,12 +116,12 @@ def test_the_access_that_is_taken(shop: SqlSession, bare: SqlSession, query: str
     ("SELECT id FROM orders WHERE state = 'done' AND total < 3", "scan of orders"),
     ("SELECT id FROM orders WHERE customer_id = floor(random() * 10)::int", "scan of orders"),
 ])
-def test_an_index_that_does_not_serve(shop: SqlSession, query: str, access: str) -> None:
+def test_an_index_that_does_not_serve_is_not_taken(shop: SqlSession, query: str, access: str) -> None:
     assert access in explained(shop, query)
 
 
 @pytest.mark.parametrize("index", ["(j.x)", "(j.x) WITH (multi_key)"])
-def test_documents_by_a_path(index: str) -> None:
+def test_documents_are_found_by_an_index_on_a_path(index: str) -> None:
     """What ->> gives as text may be any value of JSON; a multi-key index has an array by its elements."""
     given = ["5", '"5"', '"a"', "[5]", "[]", '["a", 5]', '{"z": 5}', "null", "true", '"true"', '"[5]"', "2.50"]
     queries = []
@@ -204,7 +204,7 @@ def test_plans_follow_the_tables(shop: SqlSession) -> None:
         sql.session.close()
 
 
-def test_figures_of_a_table(shop: SqlSession) -> None:
+def test_the_figures_of_a_table_are_estimated_and_kept(shop: SqlSession) -> None:
     table = shop.session.catalog.find_table("main", "public", "orders")
     assert isinstance(table, Table)
     known = shop.session.engine.figures.of(table)
@@ -217,7 +217,7 @@ def test_figures_of_a_table(shop: SqlSession) -> None:
     assert known is shop.session.engine.figures.of(table)
 
 
-def test_figures_of_a_large_table(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_size_of_a_large_table_is_estimated(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(figures, "COUNTED_ROWS", 500)
     with phantomdb.open("/db3", file_system=MemoryFileSystem(), durability="none") as db:
         sql = SqlSession(db.session())
@@ -280,7 +280,7 @@ def test_a_program_is_kept_and_runs_side_by_side(shop: SqlSession) -> None:
 @pytest.mark.parametrize("query", [
     "SELECT sum(x.total + y.total) FROM orders x, orders y WHERE y.id > x.id",
     "SELECT count(*) FROM customer c WHERE NOT EXISTS (SELECT 1 FROM orders o WHERE o.total > c.id + 5000)"])
-def test_it_can_be_stopped(shop: SqlSession, query: str) -> None:
+def test_timeout_and_cancel_stop_the_row_executor(shop: SqlSession, query: str) -> None:
     shop.execute("SET phantomdb.executor = 'row'")
     try:
         shop.execute("SET statement_timeout = '50ms'")
@@ -306,7 +306,7 @@ def test_it_can_be_stopped(shop: SqlSession, query: str) -> None:
         shop.execute("SET phantomdb.executor = 'auto'")
 
 
-def test_changes_of_rows_that_a_query_finds(shop: SqlSession) -> None:
+def test_an_update_changes_the_rows_that_its_query_finds(shop: SqlSession) -> None:
     with phantomdb.open("/db4", file_system=MemoryFileSystem(), durability="none") as db:
         sql = SqlSession(db.session())
         sql.execute("CREATE TABLE t (a integer PRIMARY KEY, b integer NOT NULL, c text, CHECK (b < 1000))")
@@ -337,7 +337,7 @@ def test_changes_of_rows_that_a_query_finds(shop: SqlSession) -> None:
         sql.session.close()
 
 
-def test_a_condition_on_the_row_key() -> None:
+def test_a_condition_on_the_row_key_filters_rows() -> None:
     with phantomdb.open("/db5", file_system=MemoryFileSystem(), durability="none") as db:
         db.sql("CREATE TABLE heap (a integer)")
         db.sql("INSERT INTO heap SELECT i FROM generate_series(1, 10) AS g(i)")

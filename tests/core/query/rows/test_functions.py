@@ -52,6 +52,6 @@ def test_a_long_series_is_for_the_vector_executor(sql: SqlSession) -> None:
     assert sql.execute(query).scalar() == 500_000_500_000
 
 
-def test_a_step_of_zero(sql: SqlSession) -> None:
+def test_a_step_of_zero_is_refused(sql: SqlSession) -> None:
     with pytest.raises(QueryError, match="step size cannot equal zero"):
         sql.execute("SELECT * FROM generate_series(1, 5, 0)")

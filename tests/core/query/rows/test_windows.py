@@ -55,7 +55,7 @@ def test_frames_agree_in_both_executors(sql: SqlSession, window: str, frame: str
     both(sql, f"SELECT id, {', '.join(f'{call} OVER ({window} {frame})' for call in calls)} FROM t ORDER BY id")
 
 
-def test_several_windows_and_peers(sql: SqlSession) -> None:
+def test_several_windows_with_peers_agree_in_both_executors(sql: SqlSession) -> None:
     both(sql, "SELECT id, rank() OVER w, sum(k) OVER w, count(*) OVER (PARTITION BY b), sum(sum(id)) OVER (ORDER BY id)"
               " FROM t WHERE id < 30 GROUP BY id, k, b WINDOW w AS (ORDER BY k) ORDER BY id")
     both(sql, "SELECT * FROM (SELECT id, row_number() OVER (PARTITION BY g ORDER BY v, id) AS n FROM t) x "

@@ -106,7 +106,7 @@ def test_rows_are_fetched_in_pieces(executor: VectorExecutor) -> None:
     assert [len(result.fetchmany(4)) for _ in range(4)] == [4, 4, 2, 0]
 
 
-def test_rows_and_arrow_of_one_result(executor: VectorExecutor) -> None:
+def test_one_result_gives_both_rows_and_arrow(executor: VectorExecutor) -> None:
     result = run(executor, series(3))
     assert result.fetchmany(2) == [(1,), (2,)]
     assert result.arrow().num_rows == pa.table(result).num_rows == 3
@@ -143,7 +143,7 @@ def test_scans_take_and_results_give_all_kinds(executor: VectorExecutor, source:
     assert found[0][4].tzinfo is datetime.UTC
 
 
-def test_a_field_of_a_flexible_table(executor: VectorExecutor) -> None:
+def test_a_field_of_a_flexible_table_is_read(executor: VectorExecutor) -> None:
     class Documents(MemorySource):
         def scan(self, scan: Any, conditions: Any) -> pa.Table:
             return pa.table({"any name": pa.array([encode({"b": 1}), encode([1, 2]), None], pa.binary())})
@@ -152,7 +152,7 @@ def test_a_field_of_a_flexible_table(executor: VectorExecutor) -> None:
     assert result.fetchall() == [({"b": 1},), ([1, 2],), (None,)]
 
 
-def test_streams_and_tables_of_any_size(executor: VectorExecutor, source: MemorySource) -> None:
+def test_streams_and_tables_of_any_size_are_scanned(executor: VectorExecutor, source: MemorySource) -> None:
     for count in (0, 1, 5, 50_000):
         for source.as_stream in (False, True):
             scan = source.add(BIGINT, rows=[(number,) for number in range(count)])
@@ -219,7 +219,7 @@ def test_what_hangs_on_the_moment_is_not_kept(executor: VectorExecutor) -> None:
     assert not executor._printed
 
 
-def test_without_the_private_names_of_duckdb(source: MemorySource, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_queries_run_without_the_private_names_of_duckdb(source: MemorySource, monkeypatch: pytest.MonkeyPatch) -> None:
     def submit(connection: connections.DuckConnection, sql: str, parameters: Any) -> Any:
         return connection.cursor.sql(sql, params=parameters).to_arrow_reader(connections.BATCH_ROWS)
     monkeypatch.setattr(connections, "_slot_class", lambda: connections._Slot)
@@ -313,7 +313,7 @@ def test_a_timeout_counts_for_a_streamed_result_too(executor: VectorExecutor, mo
     assert len(executor._idle) == 1
 
 
-def test_cancel_from_another_thread(executor: VectorExecutor) -> None:
+def test_another_thread_cancels_a_query(executor: VectorExecutor) -> None:
     cancellation, caught = Cancellation(), []
 
     def work() -> None:

@@ -167,6 +167,6 @@ def test_a_cast_that_duckdb_lacks_is_refused(statement: StatementFunctions) -> N
         statement.cast("c1", TEXT, decimal(50, 40), True)
 
 
-def test_null_through_a_definition(connection: Any, statement: StatementFunctions) -> None:
+def test_null_passes_through_a_python_function(connection: Any, statement: StatementFunctions) -> None:
     assert run(connection, call(statement, "~", (TEXT, TEXT), ["NULL", "'a'"])) is None
     assert run(connection, call(statement, "concat", (TEXT, SMALLINT), ["NULL", "1::SMALLINT"])) == "1"

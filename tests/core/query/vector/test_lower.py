@@ -155,7 +155,7 @@ def test_decimals_that_do_not_fit_are_refused(run: Runner, given: Decimal) -> No
 
 # -------------------------------------------------------------------- expressions
 
-def test_three_values_of_truth(run: Runner) -> None:
+def test_logic_has_three_values(run: Runner) -> None:
     n = null(BOOL)
     assert run.one(call("and", n, False)) is False
     assert run.one(call("or", n, True)) is True
@@ -215,7 +215,7 @@ def test_too_deep_nesting_is_refused(run: Runner) -> None:
 
 # -------------------------------------------------------------------- simple nodes
 
-def test_values_without_columns_and_without_rows(run: Runner) -> None:
+def test_values_may_have_no_columns_or_no_rows(run: Runner) -> None:
     assert run(project(DUAL, 1)) == [(1,)]
     assert run(project(p.Values((), ((), ())), 1)) == [(1,), (1,)]
     assert run(p.Values(columns(INT, TEXT), ())) == []
@@ -308,7 +308,7 @@ def test_aggregates_are_computed_by_group(run: Runner) -> None:
     assert run.sorted(computed) == [(False, "const", 4), (True, "const", 1)]
 
 
-def test_an_aggregate_of_python(run: Runner) -> None:
+def test_an_aggregate_in_python_runs_by_group_and_window(run: Runner) -> None:
     plans.register_product()
     scan = run.source.add(INT, INT, rows=[(1, 3), (1, N), (1, 4), (2, N), (1, 4)])
     k, v = outputs(scan)
@@ -387,7 +387,7 @@ def test_ignore_nulls_skips_null_values(run: Runner) -> None:
     (p.JoinKind.INNER, [(2, 1), (3, 1), (3, 2)]), (p.JoinKind.LEFT, [(1, N), (2, 1), (3, 1), (3, 2), (N, N)]),
     (p.JoinKind.RIGHT, [(2, 1), (3, 1), (3, 2), (N, 9), (N, N)]),
     (p.JoinKind.FULL, [(1, N), (2, 1), (3, 1), (3, 2), (N, 9), (N, N), (N, N)])])
-def test_joins_by_any_condition(run: Runner, kind: p.JoinKind, expected: Rows) -> None:
+def test_each_kind_of_join_takes_any_condition(run: Runner, kind: p.JoinKind, expected: Rows) -> None:
     (left, a), (right, b) = numbers(run, 1, 2, 3, N), numbers(run, 1, 2, 9, N)
     assert run.sorted(p.Join(kind, left, right, call(">", a, b))) == expected
 
@@ -499,7 +499,7 @@ def test_any_and_all_follow_three_valued_logic(run: Runner, operator: str, width
             assert found == (some, every), (given, operator, members)
 
 
-def test_not_in_a_filter(run: Runner) -> None:
+def test_not_in_follows_three_valued_logic(run: Runner) -> None:
     scan, c = numbers(run, 1, 2, N)
     for members, expected in (([], [(1,), (2,), (N,)]), ([(1,)], [(2,)]), ([(1,), (N,)], [])):
         inside = quantified(p.SubqueryKind.ANY, "=", (c,), *members)
@@ -528,7 +528,7 @@ def test_recursion_runs_until_no_row_is_new(run: Runner, is_all: bool, expected:
     assert [row[0] for row in run.sorted(p.With((table,), last), *last.columns)] == expected
 
 
-def test_a_recursion_inside_a_correlated_subquery(run: Runner) -> None:
+def test_a_recursion_works_inside_a_correlated_subquery(run: Runner) -> None:
     scan, c = numbers(run, 1, 4)
     start = values((c,))
     step = p.CommonScan(9, columns(INT))
@@ -539,7 +539,7 @@ def test_a_recursion_inside_a_correlated_subquery(run: Runner) -> None:
     assert run.sorted(project(scan, c, scalar(node, outputs(total)[0]))) == [(1, 15), (4, 9)]
 
 
-def test_a_common_table_over_a_stream(run: Runner) -> None:
+def test_a_common_table_over_a_stream_is_read_twice(run: Runner) -> None:
     run.source.as_stream = True
     scan, c = numbers(run, 1, 2, 3)
     left, right = p.CommonScan(3, columns(INT)), p.CommonScan(3, columns(INT))
@@ -580,7 +580,7 @@ def test_what_is_no_table_function_is_refused(run: Runner) -> None:
         run(p.TableFunction("+", (value(1), value(2)), columns(INT)))
 
 
-def test_a_series_of_constants(run: Runner) -> None:
+def test_a_series_of_constants_yields_its_rows(run: Runner) -> None:
     def series(*given: Any) -> list[int]:
         arguments = tuple(null() if item is None else value(item) for item in given)
         return [row[0] for row in run(p.TableFunction("generate_series", arguments, columns(INT)))]

@@ -76,7 +76,8 @@ def test_a_customer_lies_with_its_orders(db: phantomdb.Database, groups: LocalGr
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
-def test_there_and_back_within_transactions(db: phantomdb.Database, groups: LocalGroups, isolation: str) -> None:
+def test_a_table_is_spread_and_gathered_within_transactions(db: phantomdb.Database, groups: LocalGroups,
+                                                            isolation: str) -> None:
     db.sql(ORDERS.partition("PARTITION")[0])
     db.sql(FILL)
     moments = [db.timestamp]

@@ -37,8 +37,8 @@ def by_vector(db: phantomdb.Database, text: str) -> list[tuple[object, ...]]:
 
 @CLAUSES
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
-def test_all_of_it_bears_one_timestamp(db: phantomdb.Database, groups: LocalGroups, clause: str, isolation: str
-                                       ) -> None:
+def test_a_large_transaction_has_one_timestamp(db: phantomdb.Database, groups: LocalGroups, clause: str,
+                                               isolation: str) -> None:
     fill(db, clause)
     groups.requests.clear()
     with db.transaction(isolation=isolation) as txn:

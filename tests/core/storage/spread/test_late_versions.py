@@ -282,5 +282,5 @@ def walk(stack: ExitStack, seed: int, steps: int) -> None:
 
 
 @pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(4, 200))])
-def test_any_order_of_events(stack: ExitStack, seed: int) -> None:
+def test_any_order_of_events_keeps_late_versions_right(stack: ExitStack, seed: int) -> None:
     walk(stack, seed, 120)

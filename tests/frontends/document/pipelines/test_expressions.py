@@ -593,7 +593,7 @@ def test_a_list_or_text_that_is_made_has_a_limit(expression: Any) -> None:
     assert caught.value.number == 146
 
 
-def test_in_a_list_of_constants() -> None:
+def test_in_looks_up_a_list_of_constants() -> None:
     for wanted, items, answer in ((2, [1, 2.0, "a"], True), ("a", [1, "a"], True), (None, [1], False),
                                   (None, [None], True), ([1], [[1], 2], True), (3, ["$a", 3], True)):
         assert run({"$in": [{"$literal": wanted}, items]}) is answer

@@ -40,7 +40,7 @@ def examined(found: Collection, pipeline: list[dict[str, Any]]) -> tuple[str, in
     [{"$group": {"_id": "$city"}}],
     [{"$match": {"city": "city 4"}}, {"$sort": {"day": 1}}, {"$group": {"_id": "$day"}}],
 ])
-def test_the_first_of_each_group(visits: Collection, pipeline: list[dict[str, Any]]) -> None:
+def test_the_first_of_each_group_reads_one_document_each(visits: Collection, pipeline: list[dict[str, Any]]) -> None:
     def sorted_by(pipeline: list[dict[str, Any]]) -> list[dict[str, Any]]:
         return list(visits.aggregate([*pipeline, {"$sort": {"_id": 1}}]))
     found = sorted_by(pipeline)
@@ -54,7 +54,7 @@ def test_the_first_of_each_group(visits: Collection, pipeline: list[dict[str, An
     [{"$sort": {"price": 1}}, {"$group": {"_id": "$price", "n": {"$first": "$price"}}}],     # numbers with fractions
     [{"$group": {"_id": "$tags"}}], [{"$group": {"_id": "$day"}}],                           # arrays; no index
     [{"$sort": {"city": 1, "day": -1}}, {"$group": {"_id": "$city", "n": {"$sum": 1}}}]])
-def test_groups_that_need_all(visits: Collection, pipeline: list[dict[str, Any]]) -> None:
+def test_other_groups_give_the_result_of_all_documents(visits: Collection, pipeline: list[dict[str, Any]]) -> None:
     whole = [{"$match": {"_id": {"$gte": 0}}}, *pipeline]
     assert sorted(map(repr, visits.aggregate(pipeline))) == sorted(map(repr, visits.aggregate(whole)))
 

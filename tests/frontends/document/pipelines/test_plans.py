@@ -54,8 +54,8 @@ def db() -> Iterator[phantomdb.Database]:
     ([{"$group": {"_id": "$town", "all": {"$push": "$price"}}}, {"$sort": {"_id": 1}}], 0),
     ([{"$sort": {"price": 1, "_id": 1}}], 0),
 ])
-def test_stages_in_a_plan(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, pipeline: list[dict[str, Any]],
-                          count: int) -> None:
+def test_the_expected_stages_run_as_a_plan(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
+                                           pipeline: list[dict[str, Any]], count: int) -> None:
     monkeypatch.setattr(pipelines, "plain_group", lambda _: None)
     expected = list(db.collection("sale").aggregate(pipeline))
     monkeypatch.setattr(plans, "LEAST_ROWS", 0)
@@ -67,7 +67,7 @@ def test_stages_in_a_plan(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatc
     assert sorted(map(key, cursor)) == sorted(map(key, expected))
 
 
-def test_find_with_a_sort_and_a_limit(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_find_with_a_sort_and_a_limit_runs_as_a_plan(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     """Runs as a plan where DuckDB is there."""
     sale = db.collection("sale")
     ran = []
@@ -107,7 +107,8 @@ def test_each_facet_is_a_pipeline_of_its_own(db: phantomdb.Database, monkeypatch
     assert [document["_id"] for document in found["page"]] == [12, 25]
 
 
-def test_a_joined_collection_that_changes(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_plan_follows_a_joined_collection_that_changes(db: phantomdb.Database,
+                                                         monkeypatch: pytest.MonkeyPatch) -> None:
     """Its fields have other types then: the plan is made again."""
     monkeypatch.setattr(plans, "LEAST_ROWS", 0)
     pipeline = [*JOIN, {"$group": {"_id": "$town.region", "n": {"$sum": 1}}}, {"$sort": {"_id": 1}}]
@@ -119,7 +120,7 @@ def test_a_joined_collection_that_changes(db: phantomdb.Database, monkeypatch: p
     assert list(cursor) == [{"_id": "north", "n": 160}]
 
 
-def test_ints_and_doubles_in_one_field(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ints_stay_ints_beside_doubles(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     """An int stays one."""
     monkeypatch.setattr(plans, "LEAST_ROWS", 0)
     mixed = db.collection("mixed")

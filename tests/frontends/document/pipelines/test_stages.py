@@ -412,7 +412,7 @@ def test_every_name_has_an_example() -> None:
         assert f"'{name}'" in str(CASES) or name == "$setWindowFields", name
 
 
-def test_a_graph_with_a_cycle() -> None:
+def test_graph_lookup_ends_in_a_cycle() -> None:
     rows = [{"_id": 1, "n": ["a", "b"], "to": "b"}, {"_id": 2, "n": "c", "to": "a"}, {"_id": 3, "n": "b", "to": "c"}]
     pipeline = [
         {
@@ -501,7 +501,7 @@ def test_wrong_stages_have_mongodbs_codes(pipeline: list[dict[str, Any]], number
     assert text in str(caught.value)
 
 
-def test_a_pipeline_without_other_collections() -> None:
+def test_stages_that_need_collections_are_refused_without_them() -> None:
     for stage in ({"$lookup": {"from": "x", "as": "y", "pipeline": []}}, {"$out": "x"}, {"$merge": "x"}):
         with pytest.raises(DocumentError, match="not supported"):
             compile_pipeline([stage], Context())

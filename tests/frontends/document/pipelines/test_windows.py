@@ -66,7 +66,7 @@ def test_window_functions_give_the_documented_values(output: dict[str, Any], exp
     ), results
 
 
-def test_windows_by_partition_and_time() -> None:
+def test_windows_follow_partition_and_time() -> None:
     found = run(
         [
             {

@@ -45,7 +45,7 @@ def java(source: Path, *arguments: str) -> list[str]:
                           text=True, timeout=300, check=True).stdout.splitlines()
 
 
-def test_the_example_for_jdbc(both: Both, tmp_path: Path) -> None:
+def test_the_example_for_jdbc_runs(both: Both, tmp_path: Path) -> None:
     name, page = both.database("CREATE TABLE item (id serial PRIMARY KEY)"), ROOT / "docs" / "postgres.md"
     text = page.read_text("utf-8").partition("```java\n")[2].partition("```")[0]
     (tmp_path / "Keys.java").write_text(text.replace("8643/main", f"{both.ours.port}/{name}"))
@@ -174,7 +174,7 @@ SELECT patched((1, 'a'), '{"left_part": 2}')::text
 """)
 
 
-def test_explain_as_xml_and_yaml(both: Both, shop: str) -> None:
+def test_xml_and_yaml_plans_equal_the_json_one(both: Both, shop: str) -> None:
     with both.ours.connect(shop) as connection:
         plan, xml, text = (
             connection.execute(f"EXPLAIN (FORMAT {form}) SELECT * FROM log WHERE what < 'a&b' ORDER BY at")

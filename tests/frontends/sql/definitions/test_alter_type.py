@@ -60,7 +60,7 @@ def test_using_computes_the_new_values(sql: SqlSession) -> None:
     assert rows(sql, "SELECT price FROM parent ORDER BY id") == [(151,), (227,), (303,)]
 
 
-def test_the_key_of_the_table(sql: SqlSession) -> None:
+def test_the_type_of_a_primary_key_is_changed(sql: SqlSession) -> None:
     sql.execute("ALTER TABLE child DROP CONSTRAINT child_parent_fkey")
     sql.execute("ALTER TABLE parent ALTER id TYPE text USING 'k' || id")
     assert rows(sql, "SELECT name FROM parent WHERE id = 'k2'") == [("b",)]
@@ -110,13 +110,13 @@ def test_a_default_goes_along(sql: SqlSession) -> None:
         sql.execute("ALTER TABLE parent ALTER twice TYPE integer USING twice::integer")
 
 
-def test_a_column_that_old_rows_do_not_have(sql: SqlSession) -> None:
+def test_a_column_that_old_rows_lack_is_converted(sql: SqlSession) -> None:
     sql.execute("ALTER TABLE parent ADD COLUMN late integer DEFAULT 5")
     sql.execute("ALTER TABLE parent ALTER late TYPE text")
     assert rows(sql, "SELECT DISTINCT late FROM parent") == [("5",)]
 
 
-def test_many_rows_with_an_index(sql: SqlSession) -> None:
+def test_many_rows_are_converted_with_their_index(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE many (id integer PRIMARY KEY, a text)")
     sql.execute("INSERT INTO many SELECT i, i::text FROM generate_series(1, 3000) i")
     sql.execute("CREATE INDEX many_a ON many (a)")

@@ -159,7 +159,7 @@ def test_the_catalogs_describe_an_enumerated_type(sql: SqlSession) -> None:
     assert rows(sql, "SELECT pg_typeof(now), regtype('mood'::regtype) FROM person LIMIT 1") == [("mood", "mood")]
 
 
-def test_a_stored_column_of_such_a_type() -> None:
+def test_the_stored_bytes_of_an_enumerated_column_stay_the_same() -> None:
     """As docs/formats-catalog.md has it; written by the first version with enumerated types."""
     stored = bytes.fromhex(STORED)
     column = Column(3, "now", enumerated(Enumeration(14, 2, "mood", ("sad", "ok", "happy"))), False)

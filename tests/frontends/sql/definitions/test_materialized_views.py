@@ -9,7 +9,7 @@ import phantomdb
 from phantomdb.core.errors.statements import WrongObjectType
 
 
-def test_it_is_filled_by_its_query_alone(tmp_path: Path) -> None:
+def test_a_materialized_view_is_changed_only_by_refresh(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path) as db:
         db.sql("CREATE TABLE sale (n integer); INSERT INTO sale VALUES (1), (2)")
         db.sql("CREATE MATERIALIZED VIEW total AS SELECT sum(n) AS n FROM sale")

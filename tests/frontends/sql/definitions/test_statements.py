@@ -37,7 +37,7 @@ def sql() -> Sql:
 
 # -------------------------------------------------------------------- CREATE TABLE
 
-def test_columns_and_their_types() -> None:
+def test_columns_get_their_names_and_types() -> None:
     sql = Sql("""create table "My Table" (id int, "Big Name" varchar(10) collate "C", t timestamp with time zone,
     e int[],
               d double precision not null, n numeric(5,2) null)""")
@@ -47,7 +47,7 @@ def test_columns_and_their_types() -> None:
     assert [column.is_nullable for column in made.columns] == [True, True, True, True, False, True]
 
 
-def test_tag_and_if_not_exists(sql: Sql) -> None:
+def test_create_table_refuses_duplicates_unless_told(sql: Sql) -> None:
     assert sql.run("CREATE TABLE x (a int)").tag == "CREATE TABLE"
     again = sql.run("CREATE TABLE IF NOT EXISTS x (b text)")
     assert (again.steps, again.notices) == ([], ['relation "x" already exists, skipping'])
@@ -81,7 +81,7 @@ def test_keys_get_their_given_or_default_names() -> None:
     assert made.column_by_id(1).is_nullable is False
 
 
-def test_primary_key_across_lines() -> None:
+def test_primary_key_may_span_lines() -> None:
     assert Sql("create table t (a int, primary\n   key (a))").table("t").primary_key == (1,)
 
 
@@ -143,7 +143,7 @@ def test_generated_identity_and_serial_columns_are_defined() -> None:
     ("a int, primary key (a) deferrable", "42P16"), ("a int, unique (a, a)", "42701"),
     ("a int check (a > 0) not enforced", "0A000"),
     ("a int, constraint c unique (a) not enforced", "0A000")])
-def test_columns_that_are_refused(column: str, state: str) -> None:
+def test_wrong_columns_have_their_sqlstates(column: str, state: str) -> None:
     assert state_of(Sql(), f"create table t (b int, t timestamptz, {column})") == state
 
 
@@ -179,7 +179,7 @@ def test_a_syntax_error_leaves_the_catalog_unchanged(sql: Sql, text: str) -> Non
     assert sql.catalog is before
 
 
-def test_position_of_an_error_in_the_whole_text() -> None:
+def test_an_error_has_its_position_in_the_whole_text() -> None:
     with pytest.raises(QueryError) as caught:
         Sql().run("create table x (a int); create table y (a nix)")
     assert caught.value.position == "create table x (a int); create table y (a nix)".index("nix") + 1
@@ -280,7 +280,7 @@ def index_parts(sql: Sql, text: str, table: str = "item") -> tuple[IndexColumn, 
     return sql.table(table).indexes[-1].columns
 
 
-def test_index_columns_and_order(sql: Sql) -> None:
+def test_an_index_records_its_columns_and_their_order(sql: Sql) -> None:
     parts = index_parts(sql,
                         "create index i on only item using btree (a desc, b collate \"C\" asc nulls first, (c), a desc "
                              "nulls last)")
@@ -290,7 +290,7 @@ def test_index_columns_and_order(sql: Sql) -> None:
     assert made.name == "i" and sql.work == [BuildIndex(sql.table("item").id, made.id)]
 
 
-def test_index_expressions_and_names(sql: Sql) -> None:
+def test_an_index_records_its_expressions_and_gets_a_name(sql: Sql) -> None:
     lower, plus, text = index_parts(sql, "create unique index concurrently on item (lower(b), (a + 1), (doc ->> 'k')) "
                                          "nulls not distinct where a > 3 and b is not null")
     assert [part.expression and part.expression.text for part in (lower, plus, text)] == ["lower(b)", "a + 1",
@@ -345,7 +345,7 @@ def test_indexes_of_other_methods_are_ordered_ones(sql: Sql) -> None:
     ("on item (a) include (nix)", "42703"), ("on item (a) include ()", "42601"),
     ("on item using nix (a)", "42704"), ("on item (b nix)", "42704"),
     ("on item (b collate \"de_DE\")", "0A000"), ("on item (a) where $1", "42P02"), ("item on item (a)", "42P07")])
-def test_indexes_that_are_refused(sql: Sql, text: str, state: str) -> None:
+def test_wrong_indexes_have_their_sqlstates(sql: Sql, text: str, state: str) -> None:
     assert state_of(sql, "create index " + text) == state
 
 
@@ -366,14 +366,14 @@ def test_an_added_column_is_filled_only_where_needed(sql: Sql) -> None:
                                                                                                               s.id)]
 
 
-def test_add_column_that_is_there(sql: Sql) -> None:
+def test_adding_an_existing_column_is_skipped_or_refused(sql: Sql) -> None:
     made = sql.run("alter table item add column if not exists a int unique check (a > 0)")
     assert made.notices == ['column "a" of relation "item" already exists, skipping']
     assert not sql.table("item").indexes and not sql.table("item").checks
     assert state_of(sql, "alter table item add a int") == "42701"
 
 
-def test_add_column_with_constraints(sql: Sql) -> None:
+def test_an_added_column_brings_its_constraints(sql: Sql) -> None:
     sql.run("alter table item add owner bigint references customer on delete cascade unique check (owner > 3)")
     made = sql.table("item")
     assert [key.name for key in made.foreign_keys] == ["item_owner_fkey"]
@@ -388,7 +388,7 @@ def test_actions_are_done_in_postgresqls_order(sql: Sql) -> None:
     assert [type(work) for work in sql.work] == [RewriteRows, ValidateCheck]
 
 
-def test_drop_and_alter_column(sql: Sql) -> None:
+def test_columns_are_dropped_and_altered(sql: Sql) -> None:
     sql.run("alter table item alter column a set default 1 + 1, alter b set not null, alter c set default now()")
     a, b, _, _ = sql.table("item").columns
     assert a.default is not None and a.default.text == "1 + 1" and a.missing is None and not b.is_nullable
@@ -403,7 +403,7 @@ def test_drop_and_alter_column(sql: Sql) -> None:
     assert sql.names.find("v") is None
 
 
-def test_constraints_added_dropped_renamed(sql: Sql) -> None:
+def test_constraints_are_added_dropped_and_renamed(sql: Sql) -> None:
     sql.run("alter table item add constraint u unique (a), add check (a > 1), add foreign key (a) references customer")
     sql.run("alter table item rename constraint u to v; alter table item validate constraint v")
     assert sql.table("item").indexes[0].name == "v"
@@ -444,7 +444,7 @@ def test_alter_if_exists_skips_with_a_notice(sql: Sql) -> None:
     ("alter nix set default 1", "42703"), ("alter a set default 'x'", "22P02"), ("drop nix", "42703"),
     ("add constraint u unique using index i", "42704"), ("rename constraint nix to x", "42704"), ("rename nix to x",
                                                                                                   "42703")])
-def test_alterations_that_are_refused(sql: Sql, action: str, state: str) -> None:
+def test_wrong_alterations_have_their_sqlstates(sql: Sql, action: str, state: str) -> None:
     assert state_of(sql, "alter table item " + action) == state
 
 
@@ -473,7 +473,7 @@ def test_sequence_options_are_recorded(sql: Sql) -> None:
     ("create sequence q owned by nix.a", "42P01"), ("create sequence q owned by item.nix", "42703"),
     ("create sequence item", "42P07"), ("create sequence q restart", "42601"), ("alter sequence item cycle", "42809"),
     ("alter sequence nix cycle", "42P01"), ("create sequence q start with 1.5", "42601")])
-def test_sequences_that_are_refused(sql: Sql, text: str, state: str) -> None:
+def test_wrong_sequences_have_their_sqlstates(sql: Sql, text: str, state: str) -> None:
     assert state_of(sql, text) == state
 
 
@@ -521,7 +521,7 @@ def test_several_tables_are_dropped_together(sql: Sql) -> None:
     assert state_of(sql, "drop table nix") == "42P01"
 
 
-def test_drop_of_the_wrong_kind(sql: Sql) -> None:
+def test_a_drop_of_the_wrong_kind_is_refused(sql: Sql) -> None:
     sql.run("create view v as select 1 as a; create sequence q; create index i on item (a)")
     for text in ("drop table v", "drop view item", "drop sequence v", "drop table q", "drop index item", "drop view q"):
         assert state_of(sql, text) == "42809"

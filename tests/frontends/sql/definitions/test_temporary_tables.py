@@ -38,7 +38,7 @@ def left(db: phantomdb.Database) -> int:
         1 for _ in KeySpace(engine, CATALOG_PREFIX).scan(UPKEEP, after(UPKEEP)))
 
 
-def test_it_is_like_any_table(db: phantomdb.Database) -> None:
+def test_a_temporary_table_works_like_any_table(db: phantomdb.Database) -> None:
     db.sql("CREATE TEMP TABLE t (id serial PRIMARY KEY, name text UNIQUE, up integer REFERENCES t)")
     db.sql("INSERT INTO t (name, up) VALUES ('x', NULL), ('y', 1)")
     db.sql("CREATE INDEX ON t (name) WHERE up > 0; ALTER TABLE t ADD COLUMN n integer DEFAULT 3")
@@ -53,7 +53,7 @@ def test_it_is_like_any_table(db: phantomdb.Database) -> None:
     assert left(db) == 0
 
 
-def test_it_comes_before_a_table_of_its_name(db: phantomdb.Database) -> None:
+def test_a_temporary_table_hides_a_table_of_its_name(db: phantomdb.Database) -> None:
     assert rows(db, "SELECT name FROM item WHERE id = 1") == [("a",)]
     db.sql("CREATE TEMPORARY TABLE item AS SELECT 1 AS id, 'mine' AS name")
     for _ in range(3):
@@ -81,7 +81,7 @@ def test_other_sessions_have_their_own(db: phantomdb.Database) -> None:
     assert rows(db, "SELECT * FROM t") == [(1,)]
 
 
-def test_they_are_in_nobodys_way(db: phantomdb.Database) -> None:
+def test_temporary_tables_of_sessions_do_not_conflict(db: phantomdb.Database) -> None:
     sessions = [db.session().frontend("sql") for _ in range(3)]
     for number, sql in enumerate(sessions):
         sql.execute("BEGIN")
@@ -135,7 +135,7 @@ def test_views_and_sequences_can_be_temporary(db: phantomdb.Database) -> None:
     assert db.queries.tables.catalogs.as_of(0).find((2,), "v") is None
 
 
-def test_permanent_tables_do_not_refer_to_them(db: phantomdb.Database) -> None:
+def test_permanent_tables_cannot_refer_to_temporary_ones(db: phantomdb.Database) -> None:
     db.sql("CREATE TEMP TABLE t (a integer PRIMARY KEY)")
     for text in ("CREATE TABLE u (a integer REFERENCES t)", "CREATE TEMP TABLE u (a integer REFERENCES public.item)",
                  "ALTER TABLE item ADD FOREIGN KEY (id) REFERENCES t NOT ENFORCED",
@@ -144,7 +144,7 @@ def test_permanent_tables_do_not_refer_to_them(db: phantomdb.Database) -> None:
             db.sql(text)
 
 
-def test_who_may_change_rows_may_make_them(db: phantomdb.Database) -> None:
+def test_a_writer_may_make_temporary_tables(db: phantomdb.Database) -> None:
     writer, reader = (db.session(role=role).frontend("sql") for role in (Role.WRITER, Role.READER))
     writer.execute("CREATE TEMP TABLE t AS SELECT * FROM item")
     writer.execute("DROP TABLE t")
@@ -154,7 +154,7 @@ def test_who_may_change_rows_may_make_them(db: phantomdb.Database) -> None:
             sql.execute(text)
 
 
-def test_they_go_with_the_session(db: phantomdb.Database) -> None:
+def test_temporary_tables_end_with_their_session(db: phantomdb.Database) -> None:
     session = db.session()
     session.frontend("sql").execute("CREATE TEMP TABLE t (a serial, b text UNIQUE); INSERT INTO t (b) VALUES ('x'); "
                                     "SET default_transaction_read_only TO on")

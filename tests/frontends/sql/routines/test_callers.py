@@ -32,7 +32,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield opened
 
 
-def test_defaults_and_checks_call_them_in_each_language(db: phantomdb.Database) -> None:
+def test_defaults_and_checks_call_functions_in_each_language(db: phantomdb.Database) -> None:
     db.collection("note").insert_one({"id": 4})
     assert db.graphql("mutation { insertNote(rows: [{id: 5}]) { code } }").data == {"insertNote": [{"code": "123"}]}
     assert db.graphql("mutation { insertNote(rows: [{id: 0}]) { code } }").errors
@@ -88,7 +88,7 @@ def test_a_subscription_follows_the_tables_that_a_function_reads(db: phantomdb.D
         assert live.next(60).steps[-1][-1] == (4,)
 
 
-def test_an_index_over_one_is_built_in_batches(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_index_over_a_function_is_built_in_batches(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "SMALL_TABLE_ROWS", 1)
     db.sql("CREATE INDEX by_token ON note (token(id))")
     assert "token(id)" in str(db.sql("EXPLAIN SELECT token(id) FROM note").fetchall())
@@ -99,7 +99,7 @@ def test_an_index_over_one_is_built_in_batches(db: phantomdb.Database, monkeypat
     assert db.sql("SELECT id FROM note WHERE token(id) = '12'").fetchall() == [(3,)]
 
 
-def test_a_query_of_the_past_calls_them(db: phantomdb.Database) -> None:
+def test_a_query_of_the_past_calls_functions(db: phantomdb.Database) -> None:
     moment = db.sql("SELECT clock_timestamp()").scalar()
     assert db.sql("SELECT token(id) FROM note AS OF SYSTEM TIME ? ORDER BY id", [moment]).fetchall() == [
         ("1",), ("12",), ("123",)]

@@ -65,8 +65,9 @@ def test_what_follows_a_lock_sees_the_previous_holder(session: Callable[[], SqlS
 @pytest.mark.parametrize(("level", "volatility", "counts"), [
     ("read committed", "VOLATILE", [0, 1]), ("read committed", "STABLE", [0, 0]),
     ("repeatable read", "VOLATILE", [0, 0])])
-def test_which_commits_its_statements_see(session: Callable[[], SqlSession], level: str, volatility: str,
-                                          counts: list[int], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_volatility_and_isolation_decide_which_commits_a_function_sees(session: Callable[[], SqlSession], level: str,
+                                                                       volatility: str, counts: list[int],
+                                                                       monkeypatch: pytest.MonkeyPatch) -> None:
     first, second = session(), session()
     first.execute(f"""CREATE TABLE t (a int); CREATE FUNCTION f() RETURNS int[] {volatility} LANGUAGE plpgsql AS $$
         DECLARE n int := count(*) FROM t; BEGIN PERFORM pg_try_advisory_lock(1);

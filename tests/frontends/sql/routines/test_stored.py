@@ -48,7 +48,7 @@ def test_a_replaced_function_is_replaced_where_it_was_inlined(db: phantomdb.Data
     assert db.sql("SELECT id FROM sale WHERE larger(net, 150) = 200").fetchall() == [(2,)]
 
 
-def test_their_definitions_can_be_repeated(db: phantomdb.Database) -> None:
+def test_released_definitions_can_be_repeated(db: phantomdb.Database) -> None:
     db.sql("CREATE OR REPLACE FUNCTION sales(least_net int) RETURNS SETOF sale LANGUAGE sql AS 'TABLE sale'")
     db.sql("CREATE OR REPLACE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql "
            "AS 'BEGIN NEW.tax := 0; RETURN NEW; END'")

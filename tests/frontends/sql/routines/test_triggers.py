@@ -24,7 +24,7 @@ STORED = (
     "7479706592a45479706581a46b696e6492a44b696e6401a576616c7565c2a96f746865727769736502")
 
 
-def test_they_run_for_whoever_writes() -> None:
+def test_triggers_run_for_each_way_of_writing() -> None:
     files = MemoryFileSystem()
     with phantomdb.open("/x", file_system=files) as db:
         db.sql("CREATE TABLE t (id int PRIMARY KEY, a int, b text)")
@@ -89,7 +89,7 @@ def test_an_error_in_a_trigger_undoes_the_statement() -> None:
         assert db.sql("SELECT count(*) FROM t").scalar() == db.sql("SELECT count(*) FROM log").scalar() == 0
 
 
-def test_they_are_stored_as_they_are() -> None:
+def test_the_stored_bytes_of_a_trigger_stay_the_same() -> None:
     step = TriggerStep(1, StoredExpression("1", plan.Literal(INT, 1)))
     trigger = Trigger("x", 8, True, False, (
         step, TriggerStep(None, StoredExpression("false", plan.Literal(BOOL, False)), 2)))

@@ -63,7 +63,7 @@ def test_a_statement_cut_at_any_token_does_no_harm(target: Target) -> None:
 
 
 @pytest.mark.long
-def test_long_cut_at_every_token(target: Target) -> None:
+def test_a_statement_cut_at_every_token_does_no_harm(target: Target) -> None:
     for number, text in enumerate(cuts(STATEMENTS)):
         target.try_out(text)
         if number % 200 == 199:
@@ -186,7 +186,7 @@ def test_like_does_not_try_all_ways(shared: Target) -> None:
     "SELECT 1 FROM \U0001f600",
     "SELECT chr(0)", "SELECT chr(55296)", r"SELECT convert_from('\xff'::bytea, 'UTF8')",
 ])
-def test_characters_that_cannot_be(shared: Target, text: str) -> None:
+def test_nul_and_surrogates_are_refused(shared: Target, text: str) -> None:
     assert shared.try_out(text) is not None
 
 
@@ -195,12 +195,12 @@ def test_characters_that_cannot_be(shared: Target, text: str) -> None:
     "ORDER BY id RANGE 'x' PRECEDING", "ROWS -1 PRECEDING", "ROWS BETWEEN CURRENT ROW AND 1 PRECEDING",
     "ROWS BETWEEN UNBOUNDED FOLLOWING AND CURRENT ROW", "ROWS BETWEEN 1 AND CURRENT ROW",
     "ROWS BETWEEN (SELECT -1) PRECEDING AND CURRENT ROW", "ROWS BETWEEN 1 FOLLOWING AND UNBOUNDED PRECEDING"])
-def test_frames_that_cannot_be(shared: Target, frame: str) -> None:
+def test_impossible_frames_are_refused(shared: Target, frame: str) -> None:
     assert shared.try_out(f"SELECT sum(id) OVER ({frame}) FROM item") is not None
 
 
 @pytest.mark.parametrize("text", ["", " \n\t", ";;;", "-- nothing", "/* nothing */"])
-def test_no_statement_at_all(shared: Target, text: str) -> None:
+def test_an_empty_text_is_no_error(shared: Target, text: str) -> None:
     assert shared.try_out(text) is None
 
 
@@ -250,8 +250,8 @@ PARAMETERS: list[tuple[str, Any, type[PhantomError] | None]] = [
 
 
 @pytest.mark.parametrize(("text", "parameters", "kind"), PARAMETERS, ids=range(len(PARAMETERS)))
-def test_parameters_that_do_not_fit(shared: Target, text: str, parameters: Any, kind: type[PhantomError] | None
-                                    ) -> None:
+def test_parameters_that_do_not_fit_are_refused(shared: Target, text: str, parameters: Any,
+                                                kind: type[PhantomError] | None) -> None:
     assert isinstance(shared.try_out(text, parameters), kind or PhantomError)
 
 

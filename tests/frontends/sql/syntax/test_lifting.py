@@ -112,7 +112,7 @@ def test_many_rows_are_all_or_none(sql: SqlSession) -> None:
     assert sql.execute("SELECT count(*) FROM item WHERE id > 2000").fetchall() == [(0,)]
 
 
-def test_what_a_shape_is() -> None:
+def test_texts_that_differ_only_in_values_have_one_shape() -> None:
     def shape(text: str) -> str:
         lifted = sql_text.lift(text)
         assert lifted is not None

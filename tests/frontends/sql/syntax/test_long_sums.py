@@ -42,7 +42,7 @@ def test_a_short_sum_stays_as_it_is() -> None:
     assert long_sums.grouped("SELECT " + ", ".join(["x + 1"] * 300)) is None
 
 
-def test_the_place_of_an_error(sql: SqlSession) -> None:
+def test_an_error_in_a_long_sum_has_its_position(sql: SqlSession) -> None:
     text = "SELECT " + " + ".join(f"c{n}" for n in range(WIDTH)) + " + cents FROM t"
     with pytest.raises(QueryError) as caught:
         sql.execute(text)

@@ -61,7 +61,7 @@ def test_a_long_list_of_parameters_is_one_value(db: phantomdb.Database, style: s
     assert caught.value.position == text.index("wrong") + 1
 
 
-def test_insert_into_parts_of_columns(db: phantomdb.Database) -> None:
+def test_insert_fills_parts_of_columns(db: phantomdb.Database) -> None:
     db.sql("INSERT INTO t (id, tags[1], meta['a'], tags[2], meta['b']) VALUES (3, 'x', '1', ?, 'true')", ["y"])
     db.sql("INSERT INTO t (id, tags[1:2]) SELECT 4, tags[2:3] FROM t WHERE id = 1")
     assert db.sql("SELECT tags, meta FROM t WHERE id > 2 ORDER BY id").fetchall() == [
@@ -86,7 +86,7 @@ def test_a_name_in_other_capitals_gets_a_hint(db: phantomdb.Database) -> None:
         db.sql('SELECT "Order ID" FROM t')
 
 
-def test_names_that_the_manual_uses(db: phantomdb.Database) -> None:
+def test_the_names_that_the_manual_uses_exist(db: phantomdb.Database) -> None:
     assert db["t"].count_documents({}) == 2
     with pytest.raises(PhantomError, match="reader"):
         db.session(role="reader").frontend("sql").execute("DELETE FROM t")
