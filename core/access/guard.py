@@ -21,10 +21,10 @@ from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, Policy, S
 from phantomdb.core.catalog.views import shown_rows, view_below
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidObjectDefinition
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjunction
 from phantomdb.core.plans.facts import SUBQUERY, facts
 from phantomdb.core.plans.rewrite import references, renumbered, transform, walk
 from phantomdb.core.query.planning.barriers import barrier
-from phantomdb.core.query.planning.optimizer import conjunction
 from phantomdb.core.values import BOOL
 
 if TYPE_CHECKING:

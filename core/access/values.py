@@ -16,12 +16,12 @@ from msgspec.structs import replace
 from phantomdb.core import context
 from phantomdb.core.functions.registry import Volatility, volatility_of
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjunction, conjuncts
 from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.plans.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import substitute, transform, walk
 from phantomdb.core.query.changes.programs import over_row
 from phantomdb.core.query.planning.barriers import compares_only, is_safe_operand
-from phantomdb.core.query.planning.optimizer import conjunction, conjuncts
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.state import SessionState

@@ -64,8 +64,7 @@ _RANKS = {TIMETZ.form: (BIGINT, "clock rank", "ranked clock"), "inet": _OF_ADDRE
 
 def is_untyped(expression: plan.Expression) -> bool:
     """Whether it is a bare NULL, a quoted literal or a text parameter, which take their type from the context."""
-    return expression.type.kind is Kind.NULL or (
-        isinstance(expression, (plan.Literal, plan.Parameter)) and expression.is_untyped)
+    return expression.type.kind is Kind.NULL or getattr(expression, "is_untyped", False)
 
 
 def _has_rank(type_: Type) -> bool:

@@ -27,6 +27,7 @@ ELSEWHERE = 128  # it reads rows other than current ones of tables: generated, o
 RECORD = 256                             # it is for the row executor: stored records, users' functions, the catalog
 ROUTINE = 512                            # it calls a function that a user has defined
 WRITES = 1024                            # ... which may change rows
+OR = 2048
 
 _NONE: frozenset[int] = frozenset()
 _IN_TURN = ("choice", "nullif")          # the vector executor computes their arguments more often than it should
@@ -53,17 +54,19 @@ def facts(part: plan.Part) -> Facts:
         return result
     except AttributeError:
         pass
+    if part.__class__ is not plan.Call:
+        result = _RULES.get(part.__class__, _of_parts)(part)
+        _keep(part, result)
+        return result
     chain = [part]                       # a chain a + b + c + ... nests in its first argument
-    while (cls := chain[-1].__class__) is plan.Call and chain[-1].arguments:              # type: ignore[attr-defined]
-        first = chain[-1].arguments[0]                                                    # type: ignore[attr-defined]
+    while chain[-1].arguments:
+        first = chain[-1].arguments[0]
         if first.__class__ is not plan.Call or hasattr(first, "facts"):
             break
         chain.append(first)
-    while chain:
-        part = chain.pop()
-        cls = part.__class__
-        result = _RULES.get(cls, _of_parts)(part)
-        _keep(part, result)
+    for call in reversed(chain):
+        result = _of_call(call)
+        _keep(call, result)
     return result
 
 
@@ -84,6 +87,8 @@ def _of_call(call: Any) -> Facts:
     volatility = volatility_of(call.name, call.arguments)
     traits = 0 if volatility is Volatility.IMMUTABLE else CONTEXT if volatility is Volatility.STABLE else \
         _of_routine(call) if call.name == "call routine" else CONTEXT | VOLATILE
+    if call.name == "or":
+        traits |= OR
     columns = _NONE
     for argument in call.arguments:
         if argument.__class__ is plan.Literal:
@@ -156,6 +161,24 @@ def _of_project(node: Any) -> Facts:
                  below.created.union([item.column.id for item in node.items]))
 
 
+def _of_sort(node: Any) -> Facts:
+    return _above(node.input, [key.expression for key in node.keys])
+
+
+def _of_limit(node: Any) -> Facts:
+    return _above(node.input, [part for part in (node.count, node.offset) if part is not None])
+
+
+def _above(source: plan.Node, expressions: list[plan.Expression]) -> Facts:
+    """Of a node that creates no columns."""
+    below = facts(source)
+    columns, traits = below.columns, below.traits
+    for expression in expressions:
+        expression_facts = facts(expression)
+        columns, traits = columns | expression_facts.columns, traits | expression_facts.traits
+    return Facts(columns - below.created, traits, below.created)
+
+
 def _of_join(node: Any) -> Facts:
     left, right = facts(node.left), facts(node.right)
     on = NOTHING if node.condition is None else facts(node.condition)
@@ -188,7 +211,8 @@ def _of_parts(part: Any) -> Facts:
 
 _TRAITS = {plan.VirtualTable: ELSEWHERE | RECORD, plan.TableFunction: ELSEWHERE}
 _RULES: dict[type, Callable[[Any], Facts]] = {
-    plan.Literal: _of_literal, plan.Column: _of_column, plan.Call: _of_call, plan.Cast: _of_cast,
+    plan.Literal: _of_literal, plan.Column: _of_column, plan.Cast: _of_cast,
     plan.Field: _of_field, plan.Parameter: lambda _: _OF_PARAMETER, plan.Subquery: _of_subquery,
     plan.Scan: _of_scan, plan.Filter: _of_filter, plan.Project: _of_project, plan.Join: _of_join,
+    plan.Sort: _of_sort, plan.Limit: _of_limit,
 }

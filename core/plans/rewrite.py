@@ -20,24 +20,30 @@ from phantomdb.core.values import Type
 T = TypeVar("T")
 U = TypeVar("U")
 
-_names: dict[type, tuple[str, ...]] = {}
+_CLASSES = {name: known for name, known in vars(plan).items()
+            if isinstance(known, type) and known.__module__ == plan.__name__ and issubclass(known, Struct)}
+# Most parts are of these. A look-up is quicker than isinstance(), which has to ask the metaclass of structs.
+_LEAVES = frozenset({plan.Column, plan.Literal, plan.Parameter})
 
 
-def part_names(cls: type) -> tuple[str, ...]:
-    """The fields of a class that hold parts of a plan; none for classes outside of plan.py."""
-    names = _names.get(cls)
-    if names is None:
-        classes = {name for name, known in vars(plan).items()
-                   if isinstance(known, type) and known.__module__ == plan.__name__ and issubclass(known, Struct)}
+class _PartNames(dict[type, tuple[str, ...]]):
+    """By class, the fields that hold parts of a plan; none for classes outside of plan.py."""
+
+    def __missing__(self, cls: type) -> tuple[str, ...]:
         written = {name: text for base in reversed(cls.__mro__) for name, text in get_annotations(base).items()}
-        names = _names[cls] = tuple(name for name in getattr(cls, "__struct_fields__", ())
-                                    if classes & set(re.findall(r"\w+", str(written[name]))))
-    return names
+        names = self[cls] = tuple(name for name in getattr(cls, "__struct_fields__", ())
+                                  if _CLASSES.keys() & re.findall(r"\w+", str(written[name])))
+        return names
+
+
+_PART_NAMES = _PartNames()
 
 
 def transform(tree: T, function: Callable[[Any], Any]) -> T:
     """`tree` with `function` applied to every expression and node in it, from the leaves up."""
     def changed(part: Any) -> Any:
+        if part.__class__ in _LEAVES:
+            return function(part)
         if part.__class__ is plan.Call:
             return along(part, lambda call, first: function(with_operands(call, first, changed)))
         rebuilt = with_parts(part, changed)
@@ -96,7 +102,7 @@ def with_parts(tree: Any, function: Callable[[Any], Any]) -> Any:
                 return parts
         return tree
     changes = None
-    for name in part_names(tree.__class__):
+    for name in _PART_NAMES[tree.__class__]:
         before = getattr(tree, name)
         if before is not None and (after := function(before)) is not before:
             changes = changes or {}
@@ -111,11 +117,13 @@ def walk(tree: Any) -> Iterator[Any]:
         part = waiting.pop()
         if part.__class__ is tuple:
             waiting += part[::-1]
-            continue
-        if isinstance(part, plan.Part):
+        elif part.__class__ in _LEAVES:
             yield part
-        for name in reversed(part_names(part.__class__)):
-            waiting.append(getattr(part, name))
+        else:
+            if isinstance(part, plan.Part):
+                yield part
+            for name in reversed(_PART_NAMES[part.__class__]):
+                waiting.append(getattr(part, name))
 
 
 def columns_of(tree: Any) -> set[int]:
@@ -131,11 +139,11 @@ _reading: dict[type, tuple[str, ...]] = {}
 
 
 def reading_names(cls: type) -> tuple[str, ...]:
-    """The fields of part_names() that hold what a part reads."""
+    """The fields of _PART_NAMES that hold what a part reads."""
     names = _reading.get(cls)
     if names is None:
         created = _CREATED.get(cls, ())
-        names = _reading[cls] = tuple(name for name in part_names(cls) if name not in created)
+        names = _reading[cls] = tuple(name for name in _PART_NAMES[cls] if name not in created)
     return names
 
 
@@ -196,11 +204,16 @@ def substitute(tree: T, function: Callable[[Any, bool], Any]) -> T:
 
 
 def _substitute(function: Callable[[Any, bool], Any], inside: bool, tree: Any) -> Any:
+    if tree.__class__ in _LEAVES:
+        replacement = function(tree, inside)
+        return tree if replacement is None else replacement
+    if tree.__class__ is tuple:
+        return with_parts(tree, partial(_substitute, function, inside))
     if not isinstance(tree, plan.Expression):
         return with_parts(tree, partial(_substitute, function, inside or isinstance(tree, plan.Node)))
     of_part = partial(_substitute, function, inside)
     chain = []                           # a + b + c + ..., see along()
-    while (replacement := function(tree, inside)) is None and isinstance(tree, plan.Call) and tree.arguments:
+    while (replacement := function(tree, inside)) is None and tree.__class__ is plan.Call and tree.arguments:
         chain.append(tree)
         tree = tree.arguments[0]
     if replacement is None:

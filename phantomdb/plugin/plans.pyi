@@ -6,8 +6,8 @@ from phantomdb.core.plans.builder import COMPARISONS, Builder, is_untyped, type_
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, overloads, register, resolve
 from phantomdb.core.functions.text.expressions import Expression as RegularExpression
 from phantomdb.core.plans.rewrite import outputs, references, renumbered, substitute, transform, walk
-from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts
+from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression, is_immutable_cast
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.query.explain.trees import ExplainedNode, Operators, Tree, groups_of, of_rows

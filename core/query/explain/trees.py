@@ -15,11 +15,11 @@ from msgspec import Struct, field
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.rewrite import outputs, walk
 from phantomdb.core.query.explain.expressions import printed, subqueries_in
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.figures import FiguresCache
-from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.query.rows import parts as row_plan
 
 if TYPE_CHECKING:

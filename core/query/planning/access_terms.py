@@ -413,7 +413,7 @@ def implied(index: Index, conditions: Sequence[plan.Expression], sources: Source
     predicate, so the index may lack matching rows."""
     if index.predicate is None:
         return []
-    from phantomdb.core.query.planning.optimizer import conjuncts
+    from phantomdb.core.plans.conditions import conjuncts
     stored = [(condition, stored_form(condition, sources)) for condition in conditions
               if _is_stored(condition, sources)]
     same: list[plan.Expression] = []

@@ -25,6 +25,7 @@ from phantomdb.core.catalog.objects import Function, Table
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.functions import registry
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjunction, conjuncts
 from phantomdb.core.plans.evaluate import compile_expression, is_immutable_cast
 from phantomdb.core.plans.rewrite import columns_of, substitute, walk
 from phantomdb.core.query.planning.links import (
@@ -37,7 +38,8 @@ from phantomdb.core.query.planning.links import (
     is_indexed,
     linked_values,
 )
-from phantomdb.core.query.planning.optimizer import conjunction, conjuncts, push_conditions
+from phantomdb.core.query.planning.optimizer import optimize
+from phantomdb.core.query.planning.optimizer.pruning import prune_columns
 from phantomdb.core.values import Type, Value
 
 _OF_THE_TIME = frozenset({"now", "current_timestamp", "current_date", "current_time", "localtimestamp", "localtime",
@@ -67,7 +69,7 @@ class Dependencies:
         self._catalog = catalog
         names = _aliases(query)
         scans = [_Restricted(scan, [_renamed(condition, names) for condition in conditions])
-                 for scan, conditions in _scans(push_conditions(query.plan), [])]
+                 for scan, conditions in _scans(optimize(query, before=prune_columns).plan, [])]
         self._constants, self._context = _constants(scans), EvaluationContext(parameters)
         self._scans = [one for one in scans if one.scan.as_of is None]
         self._plain = [_dependency(*one, self._constants, parameters) for one in self._scans]

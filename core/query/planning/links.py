@@ -19,8 +19,8 @@ from typing import Any, NamedTuple
 
 from phantomdb.core.catalog.objects import IndexState, Table
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjunction, conjuncts
 from phantomdb.core.plans.rewrite import chain
-from phantomdb.core.query.planning.optimizer import conjunction, conjuncts
 from phantomdb.core.values import BOOL, INT, Kind, Type, Value, array
 
 MOST_ROWS = 1000                         # behind a link: reading more for each run would cost more than it saves

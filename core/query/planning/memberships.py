@@ -12,8 +12,8 @@ from collections.abc import Set
 from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjuncts, filtered
 from phantomdb.core.plans.facts import VOLATILE, facts
-from phantomdb.core.query.planning.optimizer import conjuncts, filtered
 from phantomdb.core.values import BOOL, Kind, array
 
 _KINDS = frozenset({Kind.INT, Kind.TEXT, Kind.UUID, Kind.BYTES, Kind.DATE})

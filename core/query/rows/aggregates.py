@@ -25,7 +25,7 @@ from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.optimizer import push_into
+from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, Detail, NotForRows, PhysicalNode, Preparer
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.ordering import compared_by, is_plain, sort_key

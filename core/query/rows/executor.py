@@ -25,9 +25,10 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import InvalidLimit, InvalidOffset, StatementTooComplex
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjuncts, filtered
 from phantomdb.core.plans.facts import RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts
 from phantomdb.core.plans.rewrite import reading_names, walk
-from phantomdb.core.query.planning.optimizer import conjuncts, filtered, push_into
+from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.ahead import ahead, first_rows
 from phantomdb.core.query.rows.common import CommonTables
 from phantomdb.core.query.rows.parts import (

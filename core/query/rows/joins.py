@@ -11,8 +11,8 @@ from collections.abc import Callable, Sequence
 from phantomdb.core._ext.rows.row_collectors import AppendRows, HashJoin
 from phantomdb.core._ext.rows.row_operators import ANTI, INNER, LEFT, SEMI, NestedLoop, Operator
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
-from phantomdb.core.query.planning.optimizer import conjuncts
 from phantomdb.core.query.rows.ahead import MOST_ROWS, ahead, first_rows
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, NotForRows, PhysicalNode, Preference, Preparer
 from phantomdb.core.values import BOOL

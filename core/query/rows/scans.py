@@ -24,11 +24,11 @@ from phantomdb.core._ext.rows.row_reads import KeyedRead, PointRead, RangeRead, 
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import branches, conjuncts
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.access import Access, KeyColumn, candidates, key_column, order_match
 from phantomdb.core.query.planning.access_terms import Choice, document_values
 from phantomdb.core.query.planning.barriers import is_leakproof
-from phantomdb.core.query.planning.optimizer import branches, conjuncts
 from phantomdb.core.query.rows.ahead import MOST_ROWS
 from phantomdb.core.query.rows.lookups import lookup
 from phantomdb.core.query.rows.parts import (

@@ -19,11 +19,11 @@ from phantomdb.core import context
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import QueryError, UndefinedTable
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjunction
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.query.copies import keeper
 from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.planning.access import Access, choose
-from phantomdb.core.query.planning.optimizer import conjunction
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream
 from phantomdb.core.query.vector.table_reading import TableReading, projection_of
 from phantomdb.core.support.cancellation import Cancellation

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.query.planning import optimizer
+from phantomdb.core.query.planning.optimizer import pruning, pushdown
 from phantomdb.core.query.rows import executor
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
@@ -104,17 +104,18 @@ def test_output_columns_get_postgresqls_names(sql: SqlSession) -> None:
 
 def test_nesting_is_looked_at_once(sql: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
     """However deep subqueries and derived tables stand, planning looks at each part of them a few times."""
-    counts = dict.fromkeys(("under", "node"), 0)
+    counts = dict.fromkeys(("_push_all", "_pruned", "node"), 0)
 
-    def count(class_: type, name: str) -> None:
-        method = getattr(class_, name)
+    def count(owner: object, name: str) -> None:
+        method = getattr(owner, name)
 
         def counted(*given: Any) -> Any:
             counts[name] += 1
             return method(*given)
-        monkeypatch.setattr(class_, name, counted)
+        monkeypatch.setattr(owner, name, counted)
 
-    count(optimizer._Optimizer, "under")
+    count(pushdown, "_push_all")
+    count(pruning, "_pruned")
     count(executor._Preparer, "node")
     value, table = "1", "item"
     for number in range(14):

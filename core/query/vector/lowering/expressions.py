@@ -175,7 +175,7 @@ class ExpressionPrinter(Struct):
                 branches = " ".join(f"WHEN {self.print(condition)} THEN {self.print(value)}"
                                     for condition, value in expression.branches)
                 return f"(CASE {branches} ELSE {self.print(expression.default)} END)"
-            case Field():                # a field that no scan reads; see read_fields in planning/optimizer.py
+            case Field():                # a field that no scan reads; see planning/optimizer/fields.py
                 return self.print(_steps(expression))
             case Subquery():
                 return self.subquery(expression)

@@ -1,0 +1,47 @@
+"""Conditions as lists of their parts, and back."""
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from phantomdb.core.plans import plan
+from phantomdb.core.values import BOOL
+
+Conditions = list[plan.Expression]
+
+
+def conjuncts(condition: plan.Expression | None) -> Conditions:
+    """The parts of a condition that must all be true."""
+    parts: Conditions = []
+    waiting = [condition]
+    while waiting:
+        part = waiting.pop()
+        if part.__class__ is plan.Call and part.name == "and":
+            waiting += reversed(part.arguments)
+        elif part is not None and not (part.__class__ is plan.Literal and part.value is True):
+            parts.append(part)
+    return parts
+
+
+def branches(condition: plan.Expression) -> Conditions:
+    """The parts of a condition of which one must be true."""
+    parts: Conditions = []
+    waiting = [condition]
+    while waiting:
+        part = waiting.pop()
+        if isinstance(part, plan.Call) and part.name == "or":
+            waiting += reversed(part.arguments)
+        else:
+            parts.append(part)
+    return parts
+
+
+def conjunction(parts: Iterable[plan.Expression]) -> plan.Expression | None:
+    terms = tuple(parts)
+    if len(terms) < 2:
+        return terms[0] if terms else None
+    return plan.Call(BOOL, "and", terms)
+
+
+def filtered(node: plan.Node, parts: Conditions) -> plan.Node:
+    condition = conjunction(parts)
+    return node if condition is None else plan.Filter(node, condition)

@@ -1,0 +1,45 @@
+"""Rules that make a query cheaper without changing its result. Each is a function from plan to plan.
+
+The executors choose the order of joins and the indexes, since they know the sizes of the inputs.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import FIELD, NULL, OR, SUBQUERY, facts
+from phantomdb.core.query.planning.optimizer.fields import read_fields
+from phantomdb.core.query.planning.optimizer.lists import make_lists
+from phantomdb.core.query.planning.optimizer.nulls import fold_nulls
+from phantomdb.core.query.planning.optimizer.pruning import prune_columns
+from phantomdb.core.query.planning.optimizer.pushdown import push_filters
+from phantomdb.core.query.planning.optimizer.subqueries import optimize_subqueries
+
+Rule = Callable[[plan.Query], plan.Query]
+ALWAYS = 0
+
+# In their order, each with the traits without which a query is spared it.
+RULES: tuple[tuple[Rule, int], ...] = (
+    (fold_nulls, NULL),                      # f(x, NULL) becomes NULL
+    (make_lists, OR),                        # x = 1 OR x = 2 becomes x IN (1, 2)
+    (optimize_subqueries, SUBQUERY),         # the next two rules, in each subquery
+    (push_filters, ALWAYS),                  # conditions move down, at best to a scan
+    (prune_columns, ALWAYS),                 # columns that nobody reads go
+    (read_fields, FIELD),                    # fields of documents become columns of their scan
+    # More conditions can reach such columns, and the documents themselves may now be unread.
+    (optimize_subqueries, FIELD | SUBQUERY),
+    (push_filters, FIELD),
+    (prune_columns, FIELD),
+)
+
+
+def optimize(query: plan.Query, before: Rule | None = None) -> plan.Query:
+    """The query after all rules, or after those that come `before` this one. Its locks are left out."""
+    traits = facts(query.plan).traits
+    query = plan.Query(query.plan, query.names, query.columns)
+    for rule, needed in RULES:
+        if rule is before:
+            break
+        if traits & needed == needed:
+            query = rule(query)
+    return query

@@ -1,0 +1,120 @@
+"""Columns that are never read are neither computed nor read from the table.
+
+For each kind of node, a function takes the node and the ids of the columns that the nodes above it read.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from msgspec.structs import replace
+
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import WRITES, facts
+from phantomdb.core.query.planning.optimizer.walks import with_plan
+
+Read = frozenset[int]
+_NONE: Read = frozenset()
+
+
+def prune_columns(query: plan.Query) -> plan.Query:
+    return with_plan(query, _pruned(query.plan, _ids(query.columns)))
+
+
+def _pruned(node: plan.Node, read: Read) -> plan.Node:
+    prune = _OF_NODE.get(node.__class__)
+    return node if prune is None else prune(node, read)
+
+
+def _ids(columns: Iterable[plan.Column]) -> Read:
+    return frozenset([column.id for column in columns])
+
+
+def _reading(read: Read, items: Iterable[plan.Item | plan.SortKey]) -> Read:
+    """`read` with the columns that the items read."""
+    return read.union(*[facts(item.expression).columns for item in items])
+
+
+def _kept(items: tuple[plan.Item, ...], read: Read) -> tuple[plan.Item, ...]:
+    """The items whose columns are read, and those that may change rows."""
+    kept = [item for item in items if item.column.id in read or facts(item.expression).traits & WRITES]
+    return items if len(kept) == len(items) else tuple(kept)
+
+
+def _scan(node: plan.Scan | plan.VirtualTable, read: Read) -> plan.Node:
+    kept = [item for item in node.columns if item.column.id in read]
+    return node if len(kept) == len(node.columns) else replace(node, columns=tuple(kept))
+
+
+def _filter(node: plan.Filter, read: Read) -> plan.Node:
+    source = _pruned(node.input, read | facts(node.condition).columns)
+    return node if source is node.input else plan.Filter(source, node.condition)
+
+
+def _sort(node: plan.Sort, read: Read) -> plan.Node:
+    source = _pruned(node.input, _reading(read, node.keys))
+    return node if source is node.input else plan.Sort(source, node.keys)
+
+
+def _limit(node: plan.Limit, read: Read) -> plan.Node:
+    source = _pruned(node.input, read)
+    return node if source is node.input else replace(node, input=source)
+
+
+def _project(node: plan.Project, read: Read) -> plan.Node:
+    items = _kept(node.items, read)
+    source = _pruned(node.input, _reading(_NONE, items))
+    return node if source is node.input and items is node.items else plan.Project(source, items)
+
+
+def _join(node: plan.Join, read: Read) -> plan.Node:
+    if node.condition is not None:
+        read |= facts(node.condition).columns
+    right = _pruned(node.right, read)
+    left = _pruned(node.left, read | facts(right).columns if node.is_lateral else read)
+    return node if left is node.left and right is node.right else replace(node, left=left, right=right)
+
+
+def _aggregate(node: plan.Aggregate, read: Read) -> plan.Node:
+    items = _kept(node.aggregates, read)
+    source = _pruned(node.input, _reading(_NONE, node.keys + items))
+    return node if source is node.input and items is node.aggregates else replace(node, input=source, aggregates=items)
+
+
+def _window(node: plan.Window, read: Read) -> plan.Node:
+    items = _kept(node.items, read)
+    source = _pruned(node.input, _reading(read, items))
+    if not items:
+        return source
+    return node if source is node.input and items is node.items else plan.Window(source, items)
+
+
+def _distinct(node: plan.Distinct, read: Read) -> plan.Node:
+    columns, deciding = node.columns, _NONE
+    if node.on is not None:                                  # otherwise all columns decide which rows are equal
+        columns = tuple([column for column in columns if column.id in read])
+        deciding = _reading(_NONE, node.order_by).union(*[facts(part).columns for part in node.on])
+    source = _pruned(node.input, _ids(columns) | deciding)
+    is_same = source is node.input and len(columns) == len(node.columns)
+    return node if is_same else replace(node, input=source, columns=columns)
+
+
+def _set_operation(node: plan.SetOperation, _read: Read) -> plan.Node:
+    left, right = _pruned(node.left, _ids(node.left_columns)), _pruned(node.right, _ids(node.right_columns))
+    return node if left is node.left and right is node.right else replace(node, left=left, right=right)
+
+
+def _with(node: plan.With, read: Read) -> plan.Node:
+    return plan.With(tuple(map(_common_table, node.tables)), _pruned(node.input, read))
+
+
+def _common_table(table: plan.CommonTable) -> plan.CommonTable:
+    tree = _pruned(table.plan, _ids(table.outputs))
+    step = None if table.recursive is None else _pruned(table.recursive, _ids(table.recursive_outputs))
+    return table if tree is table.plan and step is table.recursive else replace(table, plan=tree, recursive=step)
+
+
+_OF_NODE: dict[type, Callable[[Any, Read], plan.Node]] = {
+    plan.Scan: _scan, plan.VirtualTable: _scan, plan.Filter: _filter, plan.Sort: _sort, plan.Limit: _limit,
+    plan.Project: _project, plan.Join: _join, plan.Aggregate: _aggregate, plan.Window: _window,
+    plan.Distinct: _distinct, plan.SetOperation: _set_operation, plan.With: _with}

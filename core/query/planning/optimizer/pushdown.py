@@ -1,0 +1,163 @@
+"""Conditions move down to the input whose columns they read, at best to a scan. So does the ON of an inner join.
+
+    Filter(a.x = 1 AND a.y = b.y)            Join(inner, a.y = b.y)
+      Join(cross)                              Filter(a.x = 1)
+        Scan(a)                                  Scan(a)
+        Scan(b)                                Scan(b)
+
+For each kind of node that conditions can pass, a function takes the node and the conditions above it, and hands on to
+`down` those that go to an input.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from msgspec.structs import replace
+
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import Conditions, conjunction, conjuncts, filtered
+from phantomdb.core.plans.facts import ROWS, SUBQUERY, facts
+from phantomdb.core.plans.rewrite import substitute, with_parts
+from phantomdb.core.query.planning.optimizer.walks import with_plan
+
+Down = Callable[[plan.Node, Conditions], plan.Node]
+
+
+def push_filters(query: plan.Query) -> plan.Query:
+    return with_plan(query, _push_all(query.plan, []))
+
+
+def push_into(node: plan.Node, parts: Conditions) -> plan.Node:
+    """An optimized `node` with additional conditions. It skips the parts of the plan that none of them reaches."""
+    if not parts:
+        return node
+    through = _THROUGH.get(node.__class__)
+    return filtered(node, parts) if through is None else through(node, parts, push_into)
+
+
+def _push_all(node: plan.Node, parts: Conditions) -> plan.Node:
+    """`node` under the conditions `parts`, with these and its own moved down."""
+    through = _THROUGH.get(node.__class__)
+    if through is not None:
+        return through(node, parts, _push_all)
+    return filtered(node if node.__class__ is plan.Scan else with_parts(node, _in_input), parts)
+
+
+def _in_input(part: Any) -> Any:
+    """For the parts of a node that stops conditions: each of its inputs is on its own."""
+    if isinstance(part, plan.Node):
+        return _push_all(part, [])
+    has_inputs = part.__class__ is plan.CommonTable or (
+        part.__class__ is tuple and part and part[0].__class__ is plan.CommonTable)
+    return with_parts(part, _in_input) if has_inputs else part
+
+
+def _filter(node: plan.Filter, parts: Conditions, down: Down) -> plan.Node:
+    pushed = down(node.input, conjuncts(node.condition) + parts)
+    is_same = pushed.__class__ is plan.Filter and pushed.input is node.input and pushed.condition is node.condition
+    return node if is_same else pushed
+
+
+def _sort(node: plan.Sort, parts: Conditions, down: Down) -> plan.Node:
+    source = down(node.input, parts)
+    return node if source is node.input else plan.Sort(source, node.keys)
+
+
+def _limit(node: plan.Limit, parts: Conditions, down: Down) -> plan.Node:
+    """Only a barrier lets conditions pass: those that cannot tell of the rows below it."""
+    below: Conditions = []
+    if node.is_barrier:
+        from phantomdb.core.query.planning.barriers import passing
+        passes = passing(node)
+        below, parts = list(filter(passes, parts)), [part for part in parts if not passes(part)]
+    source = down(node.input, below)
+    return filtered(node if source is node.input else replace(node, input=source), parts)
+
+
+def _project(node: plan.Project, parts: Conditions, down: Down) -> plan.Node:
+    below: Conditions = []
+    above: Conditions = []
+    if parts:
+        meanings = {item.column.id: item.expression for item in node.items}
+        for part in parts:
+            if _may_move_through(part, meanings):
+                below.append(substitute(part, lambda e, _: meanings.get(e.id) if e.__class__ is plan.Column else None))
+            else:
+                above.append(part)
+    source = down(node.input, below)
+    return filtered(node if source is node.input else plan.Project(source, node.items), above)
+
+
+def _may_move_through(part: plan.Expression, meanings: dict[int, plan.Expression]) -> bool:
+    """Whether a condition may move below the items that define its columns. It may not if it would compute an expensive
+    or volatile expression twice."""
+    part_facts = facts(part)
+    if part_facts.traits & SUBQUERY:
+        return False
+    return all(isinstance(meaning, (plan.Column, plan.Literal, plan.Parameter))
+               or (isinstance(meaning, plan.Cast) and isinstance(meaning.argument, plan.Column))
+               or (isinstance(meaning, plan.Field) and isinstance(meaning.document, plan.Column))
+               for number in part_facts.columns if (meaning := meanings.get(number)) is not None)
+
+
+def _join(node: plan.Join, parts: Conditions, down: Down) -> plan.Node:
+    """A condition about one side moves to that side, if the kind of join allows it."""
+    if node.is_lateral:
+        return _lateral(node, parts, down)
+    left, right = facts(node.left).created, facts(node.right).created
+    kind = node.kind
+    inner = kind is plan.JoinKind.INNER or kind is plan.JoinKind.CROSS
+    to_left: Conditions = []
+    to_right: Conditions = []
+    above: Conditions = []
+    on: Conditions = []
+    for part in parts:
+        part_facts = facts(part)
+        is_left, is_right = not left.isdisjoint(part_facts.columns), not right.isdisjoint(part_facts.columns)
+        if part_facts.traits & ROWS:         # EXISTS and its like are expensive, so fewer rows should reach them
+            above.append(part)
+        elif is_left and not is_right and (inner or kind is plan.JoinKind.LEFT):
+            to_left.append(part)
+        elif is_right and not is_left and (inner or kind is plan.JoinKind.RIGHT):
+            to_right.append(part)
+        elif inner and is_left and is_right:
+            on.append(part)
+        else:
+            above.append(part)
+    for part in conjuncts(node.condition):
+        columns = facts(part).columns
+        is_left, is_right = not left.isdisjoint(columns), not right.isdisjoint(columns)
+        if is_left and not is_right and (inner or kind is plan.JoinKind.RIGHT):
+            to_left.append(part)
+        elif is_right and not is_left and (inner or kind is plan.JoinKind.LEFT):
+            to_right.append(part)
+        else:
+            on.append(part)
+    if inner:
+        kind = plan.JoinKind.INNER if on else plan.JoinKind.CROSS
+    condition = conjunction(on)
+    if condition is None and not inner:
+        condition = plan.TRUE
+    return filtered(plan.Join(kind, down(node.left, to_left), down(node.right, to_right), condition), above)
+
+
+def _lateral(node: plan.Join, parts: Conditions, down: Down) -> plan.Node:
+    """Conditions about the left side move there, so that functions on the right side see no other rows."""
+    own, right = conjuncts(node.condition), facts(node.right).created
+
+    def is_left(part: plan.Expression) -> bool:
+        columns = facts(part).columns
+        return bool(columns) and right.isdisjoint(columns) and not facts(part).traits & ROWS
+
+    to_left, above = [part for part in parts if is_left(part)], [part for part in parts if not is_left(part)]
+    if node.kind is plan.JoinKind.INNER or node.kind is plan.JoinKind.CROSS:
+        to_left, own = to_left + list(filter(is_left, own)), [part for part in own if not is_left(part)]
+    left, inner = down(node.left, to_left), down(node.right, [])
+    condition = conjunction(own) if own or node.condition is None else plan.TRUE
+    same = left is node.left and inner is node.right and condition == node.condition
+    return filtered(node if same else replace(node, left=left, right=inner, condition=condition), above)
+
+
+_THROUGH: dict[type, Callable[[Any, Conditions, Down], plan.Node]] = {
+    plan.Filter: _filter, plan.Sort: _sort, plan.Limit: _limit, plan.Project: _project, plan.Join: _join}

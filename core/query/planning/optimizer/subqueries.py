@@ -1,0 +1,25 @@
+"""Each subquery of an expression is a query of its own to the rules that follow the nodes of a plan."""
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec.structs import replace
+
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import SUBQUERY
+from phantomdb.core.query.planning.optimizer.pruning import prune_columns
+from phantomdb.core.query.planning.optimizer.pushdown import push_filters
+from phantomdb.core.query.planning.optimizer.walks import transform_where, with_plan
+
+
+def optimize_subqueries(query: plan.Query) -> plan.Query:
+    """From the innermost one outwards: a subquery may then read fewer columns of the queries around it."""
+    return with_plan(query, transform_where(SUBQUERY, query.plan, _optimized))
+
+
+def _optimized(part: Any) -> Any:
+    if part.__class__ is not plan.Subquery:
+        return part
+    used = () if part.kind is plan.SubqueryKind.EXISTS else part.outputs
+    tree = prune_columns(push_filters(plan.Query(part.plan, (), used))).plan
+    return part if tree is part.plan and used is part.outputs else replace(part, plan=tree, outputs=used)

@@ -1,0 +1,206 @@
+"""Each rule of the optimizer alone, on small plans, and the order of the rules."""
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.plan import (
+    Filter,
+    Item,
+    Join,
+    JoinKind,
+    Limit,
+    Project,
+    Sort,
+    SortKey,
+    Subquery,
+    SubqueryKind,
+)
+from phantomdb.core.query.planning.barriers import barrier
+from phantomdb.core.query.planning.optimizer import optimize
+from phantomdb.core.query.planning.optimizer.fields import read_fields
+from phantomdb.core.query.planning.optimizer.lists import make_lists
+from phantomdb.core.query.planning.optimizer.nulls import fold_nulls
+from phantomdb.core.query.planning.optimizer.pruning import prune_columns
+from phantomdb.core.query.planning.optimizer.pushdown import push_filters, push_into
+from phantomdb.core.query.planning.optimizer.subqueries import optimize_subqueries
+from phantomdb.core.values import BIGINT, BOOL, INT, JSON
+
+A, B, C, X, Y, P, Q = (plan.Column(INT, number, name) for number, name in enumerate("abcxypq", 1))
+DOCUMENT = plan.Column(JSON, 9, "document")
+ONE, TWO, NULL = (plan.Literal(INT, value) for value in (1, 2, None))
+
+
+def scan(*columns: plan.Column) -> plan.Scan:
+    return plan.Scan(1, tuple(plan.ScanColumn(column, column.id) for column in columns))
+
+
+def query(tree: plan.Node, *columns: plan.Column) -> plan.Query:
+    return plan.Query(tree, tuple(column.name for column in columns), columns)
+
+
+def condition(name: str, *arguments: plan.Expression) -> plan.Call:
+    return plan.Call(BOOL, name, arguments)
+
+
+def plus(*arguments: plan.Expression) -> plan.Call:
+    return plan.Call(INT, "+", arguments)
+
+
+def exists(tree: plan.Node, *outputs: plan.Column) -> Subquery:
+    return Subquery(BOOL, SubqueryKind.EXISTS, tree, outputs)
+
+
+LEFT, RIGHT = scan(A, B, C), scan(X, Y)
+A_IS_1, A_IS_2, X_IS_1, A_IS_X = (condition("=", *sides) for sides in ((A, ONE), (A, TWO), (X, ONE), (A, X)))
+A_IN_LIST = condition("in", A, ONE, TWO)
+
+
+# -------------------------------------------------------------------- fold_nulls
+
+@pytest.mark.parametrize(("before", "after"), [
+    (plus(A, NULL), NULL), (plus(plus(NULL, A), B), NULL),
+    (plan.Cast(BIGINT, plus(A, NULL)), plan.Literal(BIGINT, None)),
+    (plan.Call(INT, "coalesce", (plus(A, NULL), B)), plan.Call(INT, "coalesce", (NULL, B))), (plus(A, B), plus(A, B))])
+def test_fold_nulls_replaces_only_strict_functions(before: plan.Expression, after: plan.Expression) -> None:
+    assert fold_nulls(query(Project(LEFT, (Item(P, before),)), P)).plan == Project(LEFT, (Item(P, after),))
+
+
+# -------------------------------------------------------------------- make_lists
+
+def test_make_lists_replaces_an_or_of_equalities() -> None:
+    either = condition("or", A_IS_1, condition("=", TWO, A))
+    assert make_lists(query(Filter(LEFT, either))).plan == Filter(LEFT, A_IN_LIST)
+    join = Join(JoinKind.LEFT, LEFT, RIGHT, either)
+    assert make_lists(query(join)).plan == replace(join, condition=A_IN_LIST)
+
+
+def test_make_lists_keeps_an_or_that_says_more() -> None:
+    either = condition("or", condition("and", A_IS_1, condition("<", B, C)), A_IS_2)
+    assert make_lists(query(Filter(LEFT, either))).plan == Filter(LEFT, condition("and", A_IN_LIST, either))
+
+
+@pytest.mark.parametrize("other", [condition("=", B, TWO), condition("=", A, B), condition("<", A, TWO)])
+def test_make_lists_needs_fixed_values_of_one_column(other: plan.Expression) -> None:
+    before = query(Filter(LEFT, condition("or", A_IS_1, other)))
+    assert make_lists(before) is before
+
+
+# -------------------------------------------------------------------- push_filters
+
+def test_push_filters_divides_a_condition_among_a_join_and_its_inputs() -> None:
+    before = Filter(Join(JoinKind.CROSS, LEFT, RIGHT), condition("and", A_IS_1, A_IS_X, X_IS_1))
+    assert push_filters(query(before)).plan == Join(JoinKind.INNER, Filter(LEFT, A_IS_1), Filter(RIGHT, X_IS_1), A_IS_X)
+
+
+def test_push_filters_keeps_the_rows_of_an_outer_join() -> None:
+    both = condition("and", A_IS_1, X_IS_1)
+    where = push_filters(query(Filter(Join(JoinKind.LEFT, LEFT, RIGHT, A_IS_X), both))).plan
+    assert where == Filter(Join(JoinKind.LEFT, Filter(LEFT, A_IS_1), RIGHT, A_IS_X), X_IS_1)
+    on = push_filters(query(Join(JoinKind.LEFT, LEFT, RIGHT, both))).plan
+    assert on == Join(JoinKind.LEFT, LEFT, Filter(RIGHT, X_IS_1), A_IS_1)
+    full = Filter(Join(JoinKind.FULL, LEFT, RIGHT, both), both)
+    assert push_filters(query(full)).plan == full
+
+
+def test_push_filters_passes_a_renamed_column_but_no_computed_one() -> None:
+    items, keys, of_computed = (Item(P, A), Item(Q, plus(A, B))), (SortKey(P),), condition("=", Q, ONE)
+    before = Filter(Sort(Project(LEFT, items), keys), condition("and", condition("=", P, ONE), of_computed))
+    assert push_filters(query(before)).plan == Sort(Filter(Project(Filter(LEFT, A_IS_1), items), of_computed), keys)
+
+
+def test_push_filters_stops_at_a_limit_and_lets_only_harmless_conditions_pass_a_barrier() -> None:
+    limited, may_fail = Filter(Limit(LEFT, ONE), A_IS_1), condition("=", plus(A, B), ONE)
+    assert push_filters(query(limited)).plan == limited
+    before = Filter(barrier(LEFT), condition("and", may_fail, A_IS_1))
+    assert push_filters(query(before)).plan == Filter(barrier(Filter(LEFT, A_IS_1)), may_fail)
+
+
+@pytest.mark.parametrize("around", [
+    lambda tree: plan.Aggregate(tree, (Item(P, A),), ()),
+    lambda tree: plan.With((plan.CommonTable(1, tree, (A,), tree, (A,)),), tree),
+    lambda tree: plan.SetOperation(plan.SetKind.UNION, True, tree, tree, (P,), (A,), (A,))],
+    ids=["aggregate", "with", "union"])
+def test_push_filters_works_below_what_stops_conditions(around: Any) -> None:
+    before, after = Filter(Sort(LEFT, ()), A_IS_1), Sort(Filter(LEFT, A_IS_1), ())
+    assert push_filters(query(around(before))).plan == around(after)
+
+
+def test_push_into_leaves_alone_what_the_conditions_do_not_reach() -> None:
+    join = Join(JoinKind.CROSS, LEFT, Filter(Sort(RIGHT, ()), X_IS_1))
+    assert push_into(join, [A_IS_1]) == replace(join, left=Filter(LEFT, A_IS_1))
+
+
+# -------------------------------------------------------------------- prune_columns
+
+def test_prune_columns_keeps_what_results_conditions_and_orders_read() -> None:
+    before = Sort(Project(Filter(LEFT, A_IS_1), (Item(P, B), Item(Q, C), Item(X, ONE))), (SortKey(X),))
+    after = Sort(Project(Filter(scan(A, B), A_IS_1), (Item(P, B), Item(X, ONE))), (SortKey(X),))
+    assert prune_columns(query(before, P)).plan == after
+
+
+def test_prune_columns_keeps_what_decides_the_rows() -> None:
+    assert prune_columns(query(plan.Distinct(LEFT, (A, B)), A)).plan == plan.Distinct(scan(A, B), (A, B))
+    assert prune_columns(query(plan.Distinct(LEFT, (A, B), (C,)), A)).plan == plan.Distinct(scan(A, C), (A,), (C,))
+    grouped = plan.Aggregate(LEFT, (Item(P, A),), (Item(Q, plan.AggregateCall(INT, "max", (B,))),))
+    assert prune_columns(query(grouped)).plan == plan.Aggregate(scan(A), (Item(P, A),), ())
+
+
+def test_prune_columns_keeps_what_a_lateral_side_reads() -> None:
+    before = Join(JoinKind.CROSS, LEFT, Filter(RIGHT, A_IS_X), is_lateral=True)
+    assert prune_columns(query(before, B)).plan == replace(before, left=scan(A, B), right=Filter(scan(X), A_IS_X))
+
+
+def test_prune_columns_drops_a_window_that_nobody_reads() -> None:
+    call = plan.WindowCall(INT, plan.AggregateCall(INT, "max", (B,)))
+    assert prune_columns(query(plan.Window(LEFT, (Item(P, call),)), A)).plan == scan(A)
+
+
+# -------------------------------------------------------------------- optimize_subqueries
+
+def test_optimize_subqueries_pushes_filters_and_reads_no_result_of_exists() -> None:
+    before = Filter(LEFT, exists(Filter(Sort(RIGHT, ()), A_IS_X), X, Y))
+    assert optimize_subqueries(query(before)).plan == Filter(LEFT, exists(Sort(Filter(scan(X), A_IS_X), ())))
+
+
+def test_optimize_subqueries_reaches_nested_ones_and_keeps_their_results() -> None:
+    def nested(innermost: plan.Node) -> plan.Query:
+        value = Subquery(INT, SubqueryKind.SCALAR, innermost, (Y,))
+        return query(Filter(LEFT, exists(Filter(scan(), condition("=", value, ONE)))))
+
+    assert optimize_subqueries(nested(RIGHT)) == nested(scan(Y))
+
+
+# -------------------------------------------------------------------- read_fields, and all together
+
+AGE = plan.Field(INT, DOCUMENT, ("age",))
+
+
+def test_read_fields_gives_the_scan_one_column_for_each_path() -> None:
+    after: Any = read_fields(query(Project(scan(DOCUMENT), (Item(P, AGE), Item(Q, plus(AGE, ONE)))), P, Q)).plan
+    _, added = after.input.columns
+    assert added.source == plan.FieldSource(DOCUMENT.id, ("age",), INT)
+    assert after.items == (Item(P, added.column), Item(Q, plus(added.column, ONE)))
+
+
+def test_read_fields_leaves_a_document_that_is_used_as_a_whole() -> None:
+    before = query(Project(plan.Distinct(scan(DOCUMENT), (DOCUMENT,)), (Item(P, AGE),)), P)
+    assert read_fields(before) is before
+
+
+def test_each_rule_gains_from_those_before_it() -> None:
+    either = condition("or", condition("=", AGE, ONE), condition("=", AGE, TWO))
+    joined = Filter(Join(JoinKind.CROSS, scan(DOCUMENT, A), RIGHT), either)
+    after: Any = optimize(query(Project(joined, (Item(P, plus(Y, NULL)),)), P)).plan
+    age, = after.input.left.input.columns
+    left = Filter(plan.Scan(1, (age,)), condition("in", age.column, ONE, TWO))
+    assert after == Project(Join(JoinKind.CROSS, left, scan()), (Item(P, NULL),))
+    assert age.source.path == ("age",)
+
+
+def test_optimize_stops_before_a_given_rule() -> None:
+    before = query(Filter(Sort(LEFT, ()), A_IS_1), A)
+    assert optimize(before, before=prune_columns).plan == Sort(Filter(LEFT, A_IS_1), ())
