@@ -382,7 +382,7 @@ def test_all_ends_with_a_connection_whatever_fails(served: Served, monkeypatch: 
         until(lambda: len(served.server.sessions._holders) == 1)
 
 
-def test_a_connection_cannot_pile_up_cancellations(served: Served) -> None:
+def test_a_connection_makes_the_server_keep_little(served: Served) -> None:
     line = Link(served.near)
     line.send([0, "hello", {"version": 1}])
     assert line.answer(0)[1] == "done"

@@ -68,7 +68,7 @@ def test_a_follower_serves_sql_documents_graphql_and_the_console(follower: httpx
     assert follower.get("/").status_code == follower.get("/console/main.js").status_code == 200
 
 
-def test_a_node_reads_locally_only_where_that_is_allowed(follower: httpx.Client) -> None:
+def test_a_nearest_read_is_current_and_may_not_write(follower: httpx.Client) -> None:
     near = {"phantom-read": "nearest"}
     rows(follower, "INSERT INTO item VALUES (9, 'can') RETURNING id")
     assert rows(follower, "SELECT name FROM item WHERE id = 9", **near) == [["can"]], "all that was committed before"

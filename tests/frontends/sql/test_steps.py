@@ -62,7 +62,7 @@ def test_the_first_of_a_queue_is_taken(sql: SqlSession, take: str) -> None:
     assert [rows(sql, take, 10 + i) for i in range(10)] == [[(i,)] for i in range(1, 10)] + [[]]
 
 
-def test_changes_in_unsupported_places_are_refused(sql: SqlSession) -> None:
+def test_a_view_may_not_change_or_lock_rows(sql: SqlSession) -> None:
     for text in ("CREATE VIEW v AS WITH gone AS (DELETE FROM item RETURNING *) SELECT * FROM gone",
                  "CREATE VIEW v AS SELECT * FROM (SELECT id FROM item FOR UPDATE) AS q"):
         with pytest.raises(FeatureNotSupported):
