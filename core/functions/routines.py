@@ -4,7 +4,7 @@
     routine rows(function, may_write, NULL of the type of a row, argument, ...)    rows
 
 Views and other definitions store these calls. A call that may not write is planned like one of a STABLE function
-(planning/facts.py).
+(plans/facts.py).
 """
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ ROW_CHANGE = -3
 
 
 class Part:
-    """An expression or a node. `facts` caches what planning/facts.py has derived; it is not part of the value."""
+    """An expression or a node. `facts` caches what plans/facts.py has derived; it is not part of the value."""
 
     __slots__ = ("facts",)
     facts: Any
