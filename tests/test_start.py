@@ -22,7 +22,7 @@ OPENING = {
     "core._ext.storage.cursors": "gaps merge read_cursor scan",
     "core._ext.storage.disk": "bridge files folders",
     "core._ext.storage.log": "cut reader recovery replay segments writer",
-    "core._ext.storage.memtable": "memtable sort",
+    "core._ext.storage.memtable": "arena memtable sort",
     "core._ext.storage.replicas": "quorum",
     "core._ext.storage.sstable": "block cache compression cursor frames reader table writer",
     "core._ext.storage.transactions": "claims own_rows read_set runs spilled transaction validation write_set",

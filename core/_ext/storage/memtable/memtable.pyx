@@ -25,20 +25,19 @@ from libc.stdint cimport UINT32_MAX, UINT64_MAX, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy
-from posix.mman cimport MAP_ANONYMOUS, MAP_FAILED, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE, mmap, munmap
 
 from ..census cimport MEMTABLE, MEMTABLE_CURSOR, count_birth, count_death
 from ..cursors.cursor cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, VersionRef
 from ..hashing cimport key_hash
+from .arena cimport arena_map, arena_unmap
 from .node cimport (HEIGHT_BITS, LINKS_BYTES, MAX_NODE_KEY_BYTES, Node, Version, node_at, node_bytes, node_has_key,
                     node_height, node_key, node_key_size, node_precedes, version_above, version_at, version_bytes,
                     version_depth, version_jump_from_above, version_kind, version_links, version_older, version_oldest,
                     version_visible)
 from .sort cimport sort_nodes
-from ..platform cimport (HUGE_PAGE_BYTES, add_u32, load_ptr, load_u32, load_u64, prefetch, relaxed_u32, relaxed_u64,
-                         set_relaxed_u32, store_ptr, store_u32, store_u64, sub_u32)
+from ..platform cimport (add_u32, load_ptr, load_u32, load_u64, prefetch, relaxed_u32, relaxed_u64, set_relaxed_u32,
+                         store_ptr, store_u32, store_u64, sub_u32)
 from ..status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
-from ..system cimport advise_huge_pages
 
 cdef enum:
     SLOT_RATIO_BYTES = 128           # bytes of arena per hash slot
@@ -99,7 +98,12 @@ cdef Memtable *memtable_new(uint64_t capacity) noexcept nogil:
     memtable = <Memtable *> calloc(1, sizeof(Memtable))
     if memtable == NULL:
         return NULL
-    if not _map_arena(memtable, capacity):
+    if capacity <= SMALL_ARENA_BYTES:
+        memtable.arena = <char *> calloc(1, capacity + KEY_SLACK_BYTES)
+    else:
+        memtable.map_bytes = capacity + KEY_SLACK_BYTES
+        memtable.arena = arena_map(memtable.map_bytes)
+    if memtable.arena == NULL:
         free(memtable)
         return NULL
     memtable.references = 1
@@ -114,23 +118,6 @@ cdef Memtable *memtable_new(uint64_t capacity) noexcept nogil:
     node_at(memtable.arena, memtable.head).shape = MEMTABLE_MAX_HEIGHT
     count_birth(MEMTABLE)
     return memtable
-
-
-# Zeroed memory that costs nothing until it is touched.
-cdef bint _map_arena(Memtable *memtable, uint64_t capacity) noexcept nogil:
-    cdef void *mapping
-    if capacity <= SMALL_ARENA_BYTES:
-        memtable.arena = <char *> calloc(1, capacity + KEY_SLACK_BYTES)
-        return memtable.arena != NULL
-    mapping = mmap(NULL, capacity + KEY_SLACK_BYTES, PROT_READ | PROT_WRITE,
-                   MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0)
-    if mapping == MAP_FAILED:
-        return False
-    memtable.arena = <char *> mapping
-    memtable.map_bytes = capacity + KEY_SLACK_BYTES
-    if capacity >= 2 * HUGE_PAGE_BYTES:
-        advise_huge_pages(mapping, memtable.map_bytes)      # fewer faults and TLB misses
-    return True
 
 
 cdef Memtable *memtable_retain(Memtable *memtable) noexcept nogil:
@@ -152,7 +139,7 @@ cdef void memtable_release(Memtable *memtable) noexcept nogil:
         free(array)
         array = older
     if memtable.map_bytes:
-        munmap(memtable.arena, memtable.map_bytes)
+        arena_unmap(memtable.arena, memtable.map_bytes, memtable.used)
     else:
         free(memtable.arena)
     free(memtable)

@@ -292,3 +292,18 @@ def test_a_cursor_keeps_the_arena() -> None:
     cursor = MemtableCursor(memtable)
     del memtable
     assert [cursor.first(), cursor.next()] == model.rows()
+
+
+def test_a_memtable_in_the_arena_of_a_freed_one_is_empty() -> None:
+    other = MemtableHandle(4 * MIB)                          # without it no arena is kept
+    for turn, capacity in enumerate([4 * MIB, 4 * MIB, 8 * MIB, 4 * MIB, 4 * MIB]):
+        memtable = MemtableHandle(capacity)
+        assert memtable.scan() == [] and memtable.get(b"00007", NEWEST) is None
+        written = [(b"%05d" % number, 1, PUT, b"\xff" * (100 + turn)) for number in range(10_000)]
+        memtable.defer_order()
+        for entry in reversed(written):
+            memtable.insert(*entry)
+        memtable.restore_order()
+        assert memtable.scan() == written
+        del memtable
+    assert other.scan() == []
