@@ -14,7 +14,7 @@ from __future__ import annotations
 import os
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
@@ -147,6 +147,19 @@ class SequenceStore:
         with counter.lock:
             self._run(write)
             counter.sequence, counter.left, counter.last = sequence, 0, None
+
+    def forget(self, ids: Collection[int]) -> None:
+        """Deletes the counters of dropped objects that only one session has seen. The transaction that drops them
+        cannot: it would conflict with the reservations that it has caused itself, however often it were retried."""
+        def delete(transaction: KeyTransaction) -> None:
+            for key in [key_of(number) for number in ids for key_of in (counter_key, restart_key)]:
+                if transaction.kv.get(key) is not None:
+                    transaction.kv.delete(key)
+
+        counters = self._store.term.part(self._counters)
+        for number in ids:
+            counters.pop(number, None)
+        self._run(delete)
 
     def give_back(self) -> None:
         """Called before the database closes, so that the next opening does not skip the rest of each block. A node of a

@@ -14,7 +14,7 @@ Database "main" and schema "public" have no rows until somebody changes them. If
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct
@@ -86,9 +86,9 @@ def load(reader: Reader, new_id: Callable[[], int]) -> Catalog:
 
 
 def save(keys: TransactionKeySpace, before: Catalog, catalog: Catalog,
-         encode: Callable[[CatalogObject], bytes] = encode) -> None:
-    """Writes the differences between `before` and `catalog`, which was derived from it. CorruptionError: `before` is
-    not what is stored."""
+         encode: Callable[[CatalogObject], bytes] = encode, private: Container[int] = ()) -> None:
+    """Writes the differences between `before` and `catalog`, which was derived from it. The counters of `private`
+    objects stay: see SequenceStore.forget(). CorruptionError: `before` is not what is stored."""
     if load_version(keys) != before.version:                     # this also counts the row as read: see the head
         raise CorruptionError("a catalog is saved over one that it was not derived from")
     if catalog.version == before.version:
@@ -108,9 +108,10 @@ def save(keys: TransactionKeySpace, before: Catalog, catalog: Catalog,
         keys.delete(statistics_key(number))
         if isinstance(old, Table) and old.is_flexible:
             keys.delete(shown_fields_key(number))
-        keys.delete(counter_key(number))
-        if isinstance(old, Sequence):
-            keys.delete(restart_key(number))
+        if number not in private:
+            keys.delete(counter_key(number))
+            if isinstance(old, Sequence):
+                keys.delete(restart_key(number))
     for number in touched:
         target = catalog.objects.get(number)
         if target is not None and target is before.objects.get(number):
@@ -207,14 +208,14 @@ class CatalogCache:
                 self._newest = _Newest(row, catalog, timestamp)
         return catalog
 
-    def change(self, transaction: KeyTransaction, catalog: Catalog) -> None:
+    def change(self, transaction: KeyTransaction, catalog: Catalog, private: Container[int] = ()) -> None:
         """From here on the transaction sees `catalog`, derived from what at() returned; all others see it after the
         commit. If this raises, the transaction must be rolled back, at least to an earlier savepoint."""
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         before = self.at(transaction)
         encoded = encode if self._store.is_finalized() else lambda item: encode(without_descriptions(item))
         self._require_format(before, catalog, encoded)
-        save(keys, before, catalog, encoded)
+        save(keys, before, catalog, encoded, private)
         transaction._changes_catalog = True
         self._recent.put(catalog.version, catalog)
 

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping
 from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
@@ -73,9 +73,9 @@ class _Catalogs(CatalogCache):
         super().__init__(store, new_id)
         self._engine, self._layouts = store.engine, layouts
 
-    def change(self, transaction: KeyTransaction, catalog: Catalog) -> None:
+    def change(self, transaction: KeyTransaction, catalog: Catalog, private: Container[int] = ()) -> None:
         before = self.at(transaction)
-        super().change(transaction, catalog)
+        super().change(transaction, catalog, private)
         if self._engine.has_rules:
             from phantomdb.core.tables.spread_rules import follow_catalog
             follow_catalog(self._layouts, transaction.core, before, catalog)

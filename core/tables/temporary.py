@@ -9,6 +9,7 @@ left behind.
 """
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -95,12 +96,12 @@ class TemporaryObjects:
 
 
 def mark(rows: RowTransaction, before: Objects, now: Objects) -> None:
-    """Records the ids of temporary objects for the next opening."""
+    """Records the ids of temporary objects for the next opening. Their counters stay: see SequenceStore.forget()."""
     old, new = _ids(before), _ids(now)
     for number in new - old:
         rows.catalog_space.put(upkeep_key(number), b"")
     for number in old - new:
-        _forget(rows, number)
+        _forget(rows, number, upkeep_key, statistics_key)
 
 
 def _ids(objects: Objects) -> set[int]:
@@ -109,9 +110,9 @@ def _ids(objects: Objects) -> set[int]:
             for number in (item.id, *((index.id for index in item.indexes) if isinstance(item, Table) else ()))}
 
 
-def _forget(rows: RowTransaction, number: int) -> None:
-    for key in (upkeep_key(number), counter_key(number), restart_key(number), statistics_key(number)):
-        rows.catalog_space.delete(key)
+def _forget(rows: RowTransaction, number: int, *keys: Callable[[int], bytes]) -> None:
+    for key in keys:
+        rows.catalog_space.delete(key(number))
 
 
 # -------------------------------------------------------------------- after a crash
@@ -127,4 +128,4 @@ def left_ids(tables: TableStore, timestamp: int = 0) -> list[int]:
 def remove_left(rows: RowTransaction, ids: list[int]) -> None:
     rows.delete_ranges(map(id_range, ids))
     for number in ids:
-        _forget(rows, number)
+        _forget(rows, number, upkeep_key, statistics_key, counter_key, restart_key)

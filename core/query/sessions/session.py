@@ -234,8 +234,10 @@ class Session(SessionState):
 
     def leave(self) -> list[BuildIndex]:
         """Ends this session after its joined transaction has ended. Returns the indexes to build() after a commit."""
-        later = list(self._later)
+        later, rows = list(self._later), self.all_rows
         self._end()
+        if self._private and rows is not None:
+            self._forget_private(rows.catalog)
         self.release_locks()
         return later
 
@@ -266,6 +268,8 @@ class Session(SessionState):
             raise
         finally:
             self._end(is_committed)
+        if self._private:
+            self._forget_private(rows.catalog)
         if later:
             self.build(later)
 
@@ -481,6 +485,8 @@ class Session(SessionState):
                     self._end_cursors(is_committed)
             if not is_deferred:
                 self._keep_temporary(rows.catalog)
+                if self._private:
+                    self._forget_private(rows.catalog)
                 later, self._later = self._later, []
                 self.build(later)
             return result
@@ -588,6 +594,7 @@ class Session(SessionState):
         if isinstance(self.role, str):                       # not even temporary ones
             self.require(Role.WRITER, "change definitions")
         change = apply(rows.catalog)
+        self._note_private(rows.catalog, change.catalog)
         database = change.catalog.database(self.name)
         if database is not None and database.default_grants:
             change = change._replace(catalog=_access("grants").with_defaults_applied(rows.catalog, change.catalog))
@@ -625,7 +632,7 @@ class Session(SessionState):
             return
         if (unsaved := self.unsaved(rows, catalog)) is not None:
             self.require(least, "change definitions")
-            self.engine.tables.catalogs.change(rows.transaction, unsaved)
+            self.engine.tables.catalogs.change(rows.transaction, unsaved, self._private)
             if self.backend.statement is not None:
                 self.backend.statement.changes_definitions = True
         if self._temporary.are_used or self._temporary.schema(catalog) is not None:

@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from msgspec import Struct
@@ -12,7 +12,7 @@ from phantomdb.core.activity.advisory_locks import AdvisoryHolder
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.context import Configuration, StatementContext
-from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidParameterValue, InvalidTransactionState
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation, KeyTransaction
@@ -103,6 +103,7 @@ class SessionState(SessionFields):
         self.configuration = None                            # the frontend sets it
         self.settings = {}
         self._temporary = TemporaryObjects(name)
+        self._private: set[int] = set()                      # see _note_private()
         self.search_path = ("public",)
         self.statement_timeout_s = None
         self.default_isolation = "serializable"
@@ -417,6 +418,20 @@ class SessionState(SessionFields):
         is_saved = permanent.version == stored.version or (
             permanent is not catalog and not any(permanent.objects.differences(stored.objects)))
         return None if is_saved else permanent
+
+    def _note_private(self, before: Catalog, after: Catalog) -> None:
+        """Notes the objects of a definition that no other session has seen: new ones, and temporary ones."""
+        temporary = {item.id for item in self._temporary.inside(before)}
+        self._private.update(number for number in after.objects.differences(before.objects)
+                             if before.get(number) is None or number in temporary)
+
+    def _forget_private(self, last: Catalog) -> None:
+        """After a transaction whose last catalog was `last`: deletes the counters of the private objects that are gone
+        whether it has committed or not. A failure leaves a few bytes, as a rollback does."""
+        private, self._private = self._private, set()
+        with suppress(PhantomError):
+            if gone := [number for number in private if last.get(number) is None and self.catalog.get(number) is None]:
+                self.engine.tables.sequences.forget(gone)
 
     def refresh(self, rows: RowTransaction) -> bool:
         """Moves the snapshot to now if nothing has been read yet, and returns whether it did. RetryableConflict: the

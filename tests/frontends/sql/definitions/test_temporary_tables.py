@@ -11,7 +11,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, UPKEEP, after
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, UPKEEP, after, counter_key
 from phantomdb.core.errors import statements as e
 from phantomdb.core.roles import Role
 from tests.support.waiting import until
@@ -236,3 +236,27 @@ def test_a_temporary_function_belongs_to_its_session(tmp_path: Path, text: str) 
             own.execute(text)
     with phantomdb.open(tmp_path) as db:
         assert db.sql("SELECT count(*) FROM pg_proc WHERE proname IN ('f', 'g')").scalar() == 0
+
+
+@pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
+@pytest.mark.parametrize(("create", "drop"), [
+    ("TEMP TABLE q (a int, b serial) ON COMMIT DROP", ""), ("TEMP TABLE q (a int, b serial)", "DROP TABLE q;"),
+    ("TABLE q (a int, b serial)", "DROP TABLE q;")])
+def test_a_table_that_ends_with_its_transaction_commits(db: phantomdb.Database, level: str, create: str, drop: str
+                                                        ) -> None:
+    def counters() -> list[bytes]:
+        return [key for key, _ in KeySpace(db.store.engine, CATALOG_PREFIX).scan(counter_key(1), counter_key(1 << 31))]
+
+    db.sql(f"""CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS $$ DECLARE n int; BEGIN
+               CREATE {create}; INSERT INTO q (a) VALUES (5); n := (SELECT a + b FROM q); {drop} RETURN n; END $$""")
+    db.sql(f"SET default_transaction_isolation = '{level}'; SET statement_timeout = '120s'")
+    assert [db.sql("SELECT f()").scalar() for _ in range(3)] == [6] * 3
+    db.sql("BEGIN; SELECT f(); COMMIT")
+    assert left(db) == 0 and counters() == []
+
+
+def test_a_table_that_a_savepoint_brings_back_keeps_its_counters(db: phantomdb.Database) -> None:
+    db.sql("""BEGIN; CREATE TABLE q (a serial); INSERT INTO q DEFAULT VALUES;
+              SAVEPOINT s; DROP TABLE q; ROLLBACK TO s; COMMIT""")
+    db.sql("INSERT INTO q DEFAULT VALUES")
+    assert rows(db, "SELECT a FROM q ORDER BY a") == [(1,), (2,)]
