@@ -8,7 +8,8 @@ table get the ids 1, 2, 3, ... in their order.
 """
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -146,19 +147,21 @@ def drop_schema(catalog: Catalog, schema: int, cascade: bool = False) -> Change:
                                                    *(f"type {item.name}" for item in composites),
                                                    *(f"domain {item.name}" for item in domains),
                                                    *(f"function {item.signature}" for item in functions)])
-    change = drop_relations(catalog, [item.id for item in inside], cascade=True)
-    catalog, work = change.catalog, change.work
-    for item in types:
-        from phantomdb.core.catalog.enumerations import drop_enumeration
-        change = drop_enumeration(catalog, item, cascade=True)
-        catalog, work = change.catalog, (*work, *change.work)
-    for number in [item.id for item in functions] + [item.id for item in composites]:
-        catalog = catalog.without(number)
-    for domain in domains:
-        from phantomdb.core.catalog.domains import drop_domain
-        change = drop_domain(catalog, domain, cascade=True)
-        catalog, work = change.catalog, (*work, *change.work)
-    return Change(catalog.without(schema), work)
+    from phantomdb.core.catalog.domains import drop_domain
+    from phantomdb.core.catalog.functions import drop_composite, drop_enumeration, drop_function, drop_with_rows
+    steps: list[Callable[[Catalog], Change]] = [             # each may take later objects along
+        partial(drop_relations, ids=[item.id for item in inside], cascade=True),
+        *[partial(drop_function, function=item.id, cascade=True) for item in functions],
+        partial(drop_with_rows, before=catalog),
+        *[partial(drop_domain, domain=item, cascade=True) for item in domains],
+        *[partial(drop_composite, composite=item, cascade=True) for item in composites],
+        *[partial(drop_enumeration, enumeration=item, cascade=True) for item in types]]
+    work: list[RowWork] = []
+    for step in steps:
+        change = step(catalog)
+        catalog = change.catalog
+        work += change.work
+    return Change(catalog.without(schema), tuple(work))
 
 
 def _schema_name(name: str) -> str:

@@ -1,4 +1,4 @@
-"""CREATE TYPE ... AS ENUM, ALTER TYPE and DROP TYPE, as functions of the catalog.
+"""CREATE TYPE ... AS ENUM and ALTER TYPE, as functions of the catalog.
 
 Every Type that is an enumeration contains the Enumeration itself: in tables, expressions and views. So a change is
 applied to all of them. Rows hold the texts of labels and are rewritten only when a label is renamed.
@@ -12,10 +12,8 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.columns import drop_column
-from phantomdb.core.catalog.dependencies import describe, drop_relations, parts, require_cascade
-from phantomdb.core.catalog.objects import CatalogObject, Column, Function, StoredExpression, Table
-from phantomdb.core.catalog.policies import without_policies
+from phantomdb.core.catalog.dependencies import describe, parts
+from phantomdb.core.catalog.objects import CatalogObject, Column, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
 from phantomdb.core.errors.statements import DuplicateObject, FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.plans import plan
@@ -130,30 +128,6 @@ def _with(value: Any, named: Enumeration | Composite) -> Any:
     changed = {name: after for name in value.__struct_fields__
                if (after := _with(before := getattr(value, name), named)) is not before}
     return replace(value, **changed) if changed else value
-
-
-def drop_enumeration(catalog: Catalog, enumeration: Enumeration, cascade: bool) -> Change:
-    """CASCADE drops columns of the type, and the views, functions and types that use it, too. May raise
-    DependentObjects."""
-    users = [item for item in catalog.objects.values() if item != enumeration and _uses(item, enumeration)]
-    require_cascade(cascade, f"type {enumeration.name}", list(map(describe, users)))
-    work: list[RowWork] = []
-    catalog = without_policies(catalog, [(user, policy) for user in users if isinstance(user, Table)
-                                         for policy in user.policies if _uses(policy, enumeration)])
-    for user in users:
-        for column in user.columns if isinstance(user, Table) else ():
-            if _uses(column.type, enumeration):
-                change = drop_column(catalog, user.id, column.name, cascade=True)
-                catalog = change.catalog
-                work += change.work
-        rest = catalog.get(user.id)
-        if isinstance(rest, Function | Composite):
-            catalog = catalog.without(rest.id)
-        elif rest is not None and _uses(rest, enumeration):
-            change = drop_relations(catalog, [user.id], cascade=True)
-            catalog = change.catalog
-            work += change.work
-    return Change(catalog.without(enumeration.id), tuple(work))
 
 
 def _uses(item: CatalogObject | object, enumeration: Enumeration) -> bool:

@@ -1,4 +1,4 @@
-"""What depends on functions and composite types, and how these are dropped."""
+"""What depends on functions, composite types and enumerations, and how these are dropped."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
@@ -6,7 +6,7 @@ from functools import partial, reduce
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog import alteration, constraints, domains
+from phantomdb.core.catalog import constraints, domains
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.columns import drop_column
 from phantomdb.core.catalog.dependencies import describe, drop_relations, parts, require_cascade
@@ -15,7 +15,7 @@ from phantomdb.core.catalog.policies import PolicyOn, describe_policy, without_p
 from phantomdb.core.catalog.triggers import drop_trigger
 from phantomdb.core.catalog.work import Change, RowWork
 from phantomdb.core.plans import plan
-from phantomdb.core.values import Composite
+from phantomdb.core.values import Composite, Enumeration
 
 _Uses = Callable[[object], bool]
 _Dependent = tuple[str, Callable[[Catalog], Change]]         # its description, and how it is dropped
@@ -42,13 +42,21 @@ def drop_composite(catalog: Catalog, composite: Composite, cascade: bool) -> Cha
     return _drop(catalog, composite.id, describe(composite), uses, cascade)
 
 
-def drop_with_rows(catalog: Catalog, before: Catalog) -> Change:
-    """After DROP ... CASCADE of tables or views: drops the functions that take or return their rows."""
+def drop_enumeration(catalog: Catalog, enumeration: Enumeration, cascade: bool) -> Change:
+    """CASCADE drops the columns, functions, views and types that use it, too. May raise DependentObjects."""
+    def uses(value: object) -> bool:
+        return any(isinstance(part, Enumeration) and part.id == enumeration.id for part in parts(value))
+
+    return _drop(catalog, enumeration.id, describe(enumeration), uses, cascade)
+
+
+def drop_with_rows(catalog: Catalog, before: Catalog, cascade: bool = True) -> Change:
+    """After DROP of tables or views: drops the functions that take or return their rows. May raise DependentObjects."""
     gone = {part.id: part for item in catalog.objects.values() if isinstance(item, Function | Composite)
             for part in parts(item) if isinstance(part, Composite) and before.get(part.id) and not catalog.get(part.id)}
     work: list[RowWork] = []
     for composite in gone.values():
-        change = drop_composite(catalog, composite, cascade=True)
+        change = drop_composite(catalog, composite, cascade)
         catalog = change.catalog
         work += change.work
     return Change(catalog, tuple(work))
@@ -99,6 +107,8 @@ def _dependents(catalog: Catalog, number: int, uses: _Uses) -> Iterator[_Depende
 
 
 def _of_domain(domain: Domain, uses: _Uses) -> Iterator[_Dependent]:
+    if uses(domain.type):
+        yield f"type {domain.name}", partial(domains.drop_domain, domain=domain, cascade=True)
     if uses(domain.default):
         yield f"default value for domain {domain.name}", lambda catalog: Change(
             catalog.with_object(replace(domain, default=None)))
@@ -137,4 +147,6 @@ def _drop_policy(catalog: Catalog, policy: PolicyOn) -> Change:
 
 
 def _drop_default(catalog: Catalog, table: int, name: str) -> Change:
-    return Change(alteration.set_default(catalog, table, name, None))
+    of = catalog.table(table)
+    return Change(catalog.with_object(replace(of, columns=tuple([
+        replace(column, default=None, sequence=None) if column.name == name else column for column in of.columns]))))

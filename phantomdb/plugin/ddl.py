@@ -20,10 +20,9 @@ __all__, __getattr__ = publish(globals(), {
     "phantomdb.core.catalog.domains": """
         add_check as add_domain_check, create_domain, drop_check as drop_domain_check, drop_domain,
         set_default as set_domain_default, validate as validate_domain, with_domain_checks, without_domain_checks""",
-    "phantomdb.core.catalog.enumerations": """
-        add_label, create_enumeration, drop_enumeration, rename_label, replace_type""",
+    "phantomdb.core.catalog.enumerations": "add_label, create_enumeration, rename_label, replace_type",
     "phantomdb.core.catalog.composites": "convert_column",
-    "phantomdb.core.catalog.functions": "drop_composite, drop_function, drop_with_rows",
+    "phantomdb.core.catalog.functions": "drop_composite, drop_enumeration, drop_function, drop_with_rows",
     "phantomdb.core.catalog.triggers": "create_trigger, drop_trigger, enable_triggers, rename_trigger",
     "phantomdb.core.catalog.policies": "with_conditions, without_policies",
     "phantomdb.core.catalog.partitions.definition": """

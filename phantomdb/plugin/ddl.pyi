@@ -18,10 +18,9 @@ from phantomdb.core.catalog.constraints import (
 from phantomdb.core.catalog.domains import (
     add_check as add_domain_check, create_domain, drop_check as drop_domain_check, drop_domain,
     set_default as set_domain_default, validate as validate_domain, with_domain_checks, without_domain_checks)
-from phantomdb.core.catalog.enumerations import (
-    add_label, create_enumeration, drop_enumeration, rename_label, replace_type)
+from phantomdb.core.catalog.enumerations import add_label, create_enumeration, rename_label, replace_type
 from phantomdb.core.catalog.composites import convert_column
-from phantomdb.core.catalog.functions import drop_composite, drop_function, drop_with_rows
+from phantomdb.core.catalog.functions import drop_composite, drop_enumeration, drop_function, drop_with_rows
 from phantomdb.core.catalog.triggers import create_trigger, drop_trigger, enable_triggers, rename_trigger
 from phantomdb.core.catalog.policies import with_conditions, without_policies
 from phantomdb.core.catalog.partitions.definition import (

@@ -72,7 +72,7 @@ from phantomdb.plugin.catalog import (
     tables_of,
     user_of_temporary,
 )
-from phantomdb.plugin.ddl import Change, drop_composite, drop_relations, drop_with_rows, emptied
+from phantomdb.plugin.ddl import Change, drop_relations, drop_with_rows, emptied
 from phantomdb.plugin.errors import (
     DependentObjects,
     FeatureNotSupported,
@@ -348,8 +348,7 @@ def _drop(work: Work, node: Node) -> None:
         ids.append(relation.id)
     if ids:
         work.add(lambda catalog: drop_relations(catalog, ids, cascade))
-    if ids and cascade:
-        work.add(partial(drop_with_rows, before=work.names.catalog))
+        work.add(partial(drop_with_rows, before=work.names.catalog, cascade=cascade))
 
 
 def _drop_schema(work: Work, name: str, if_exists: bool, cascade: bool) -> None:
@@ -359,8 +358,6 @@ def _drop_schema(work: Work, name: str, if_exists: bool, cascade: bool) -> None:
             if view.partition is not None and work.names.catalog.table(view.partition.root).schema != schema.id:
                 partitions.drop_partition(work, view.id, cascade)
         work.add(partial(ddl.drop_schema, schema=schema.id, cascade=cascade))
-        for composite in work.names.catalog.composites(schema.id):           # what has the type in other schemas
-            work.add(partial(drop_composite, composite=composite, cascade=True))
     elif if_exists:
         work.notice(f'schema "{name}" does not exist, skipping')
     else:
