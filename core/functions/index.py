@@ -130,5 +130,6 @@ NAMES = {
     "query.functions.backends": _names("""
         pg_notify, pg_cancel_backend, pg_terminate_backend, pg_blocking_pids, pg_stat_statements_reset,
         pg_listening_channels"""),
+    "functions.ranks": _names("value rank, element ranks, rank and text, ranked value, sorted by rank"),
     "functions.enumerations": _names("enum rank, enum_range, enum_first, enum_last"),
 }

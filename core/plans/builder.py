@@ -29,6 +29,7 @@ from phantomdb.core.values import (
     ANY,
     BIGINT,
     BOOL,
+    BYTES,
     DOUBLE,
     INT,
     MAX_DECIMAL_PRECISION,
@@ -50,7 +51,10 @@ from phantomdb.core.values.numbers import numeric_in_range
 from phantomdb.core.values.parameters import foreign
 
 COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
-_ORDERING = {"<", "<=", ">", ">=", "greatest", "least"}
+_ORDERING = {"greatest", "least", *[sign + word for sign in ("<", "<=", ">", ">=") for word in ("", " any", " all")]}
+_EQUATING = {"is distinct from", "is not distinct from",
+             *[sign + word for sign in ("=", "<>") for word in ("", " any", " all")]}
+_SPELLED = frozenset({Kind.DECIMAL, Kind.FLOAT, Kind.INTERVAL, Kind.TIMESTAMPTZ, Kind.JSON, Kind.ANY})
 MOST_DIMENSIONS = 6                      # of an array, as in PostgreSQL
 _NUMBERS = (BIGINT, DOUBLE, NUMERIC)     # the types that numeric fields are read as
 _FIELD_KINDS = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME,
@@ -69,7 +73,17 @@ def is_untyped(expression: plan.Expression) -> bool:
 
 def _has_rank(type_: Type) -> bool:
     """Whether the values, which are stored as texts, have an order of their own."""
-    return type_.enumeration is not None or type_.form in _RANKS
+    return type_.enumeration is not None or type_.form in _RANKS or type_.composite is not None or (
+        type_.element is not None and _has_rank(type_.element))
+
+
+def _has_spellings(type_: Type, *, is_field: bool = False) -> bool:
+    """Whether it is a row, or an array of rows, whose equal values may have different texts: (1.0) and (1.00)."""
+    if type_.element is not None:
+        return _has_spellings(type_.element, is_field=is_field)
+    if type_.composite is not None:
+        return any(_has_spellings(field, is_field=True) for field in type_.composite.types)
+    return is_field and (type_.is_padded or type_.kind in _SPELLED)
 
 
 def _dimensions(type_: Type) -> int:
@@ -243,26 +257,46 @@ class Builder:
     def call(self, name: str, arguments: Sequence[plan.Expression], position: int | None = None) -> plan.Call:
         """A scalar function or operator."""
         arguments, resolved = self._resolved(name, arguments, position)
-        if name in _ORDERING and _has_rank(arguments[0].type):
+        if (name in _ORDERING and _has_rank(arguments[0].type)) or (
+                name in _EQUATING and _has_spellings(arguments[0].type)):
             if resolved.result.kind is not Kind.BOOL:        # greatest() and least()
-                ranks = tuple(map(self.rank, arguments))
+                ranks = tuple(map(self.reversible_rank, arguments))
                 return self.labelled(plan.Call(ranks[0].type, name, ranks), resolved.result)
-            arguments = list(map(self.rank, arguments))
+            arguments = [plan.Call(BYTES, "value rank", (arguments[0],)), plan.Call(array(BYTES), "element ranks", (
+                arguments[1],))] if name.endswith((" any", " all")) else list(map(self.rank, arguments))
         return plan.Call(resolved.result, name, tuple(arguments))
+
+    def operands(self, name: str, arguments: Sequence[plan.Expression], position: int | None = None
+                 ) -> list[plan.Expression]:
+        """The arguments, converted to the types that the function takes."""
+        return self._resolved(name, arguments, position)[0]
 
     @staticmethod
     def rank(expression: plan.Expression) -> plan.Expression:
-        """The sort key of a value: the position of an enumeration's label, or the moment of a time with a zone."""
+        """The sort key of a value: the position of an enumeration's label, the moment of a time with a zone, ..."""
         if not _has_rank(expression.type):
             return expression
+        if expression.type.composite is not None or expression.type.element is not None:
+            return plan.Call(BYTES, "value rank", (expression,))
         if expression.type.form:
             type_, name, _ = _RANKS[expression.type.form]
             return plan.Call(type_, name, (expression,))
         return plan.Call(INT, "enum rank", (expression,))
 
+    def reversible_rank(self, expression: plan.Expression) -> plan.Expression:
+        """rank() for the least or greatest of some values. Equal rows may differ in it."""
+        rank = self.rank(expression)
+        return rank if rank is expression or rank.type != BYTES else plan.Call(BYTES, "rank and text", (expression,))
+
+    def equated(self, expression: plan.Expression) -> plan.Expression:
+        """What stands for a value in a test for equality."""
+        return self.rank(expression) if _has_spellings(expression.type) else expression
+
     @staticmethod
     def labelled(rank: plan.Expression, type_: Type) -> plan.Call:
-        """The inverse of rank(): the value of `type_` that has this rank."""
+        """The inverse of reversible_rank(): the value of `type_` that has this rank."""
+        if rank.type == BYTES:
+            return plan.Call(type_, "ranked value", (rank, plan.Literal(type_, None)))
         if type_.form:
             return plan.Call(type_, _RANKS[type_.form][2], (rank,))
         labels = plan.Call(array(type_), "enum_range", (plan.Literal(type_, None),))

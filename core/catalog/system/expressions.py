@@ -29,7 +29,7 @@ _TESTS = {"is null", "is not null", "is true", "is not true", "is false", "is no
 _IN_CAPITALS = {"coalesce", "greatest", "least", "nullif"}
 _KEYWORDS = {"current_date", "current_time", "current_timestamp", "localtime", "localtimestamp", "current_user",
              "session_user", "current_schema", "current_catalog"}
-_RANKS = {"enum rank", "clock rank", "address rank"}
+_RANKS = {"enum rank", "clock rank", "address rank", "value rank", "element ranks"}
 _PRIORITIES = {"+": 1, "-": 1, "*": 2, "/": 2, "%": 2}
 _VARCHAR_OID = 1043
 _VARCHAR = Type(Kind.TEXT, alias="varchar")

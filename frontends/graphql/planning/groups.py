@@ -37,7 +37,7 @@ class Groups:
         item = self.source.entity.attributes[name] if name else None
         value = None if item is None else self._argument(function, item)
         # the labels of an enumeration have an order of their own
-        argument = value and self.builder.rank(value) if function in ("min", "max") else value
+        argument = value and self.builder.reversible_rank(value) if function in ("min", "max") else value
         if (function, name) not in self.aggregates:
             arguments = [] if argument is None else [argument]
             call = self.builder.aggregate("count" if function == "countDistinct" else function, arguments,

@@ -30,7 +30,7 @@ from phantomdb.plugin.errors import (
 )
 from phantomdb.plugin.plans import VOLATILE, FunctionKind, facts, is_untyped, plan, references
 from phantomdb.plugin.postgres import EXTENSION_OF
-from phantomdb.plugin.values import INT, TEXT, TIMESTAMPTZ, Kind
+from phantomdb.plugin.values import BOOL, INT, TEXT, TIMESTAMPTZ, Kind
 
 # Functions that PostgreSQL has outside of pg_catalog. Extensions create theirs in public, and dumps name that schema.
 _OF_SCHEMAS = {"public": {"gen_random_uuid", *EXTENSION_OF}, "information_schema": {"_pg_expandarray"}}
@@ -71,7 +71,8 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
             raise WrongObjectType(f"WITHIN GROUP is required for ordered-set aggregate {name}", position=position)
         listed = name if name not in _JSON_LISTS or "agg_distinct" not in body else "array_agg"
         call = _of_its_level(binder, _aggregate(binder, listed, arguments, body, c.ARGUMENT), position)
-        value = _labelled(binder, call, call) if listed == name else binder.builder.call("to_jsonb", [call])
+        value = _in_order(binder, call) if listed == "array_agg" else _labelled(binder, call, call)
+        value = value if listed == name else binder.builder.call("to_jsonb", [value])
         return catalog_types.of_call(binder.builder, name, [], value)
     if kind is FunctionKind.WINDOW:
         raise WrongObjectType(f"window function {name} requires an OVER clause", position=position)
@@ -140,16 +141,24 @@ def _aggregate(binder: BaseExpressionBinder, name: str, arguments: list[Node], b
         raise InvalidColumnReference("in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
                                      position=location_of(body["agg_order"]))
     if name in ("min", "max"):
-        values = list(map(binder.builder.rank, values))
+        values = list(map(binder.builder.reversible_rank, values))
     if body.get("agg_within_group"):                         # its sort keys are arguments
         values += [key.expression for key in keys]
     if body.get("agg_distinct") and not keys and name in _IN_ORDER:
         keys = [plan.SortKey(binder.builder.settle(values[0]))]
-    # DISTINCT sorts by its values themselves, so rows by their texts
-    is_by_text = body.get("agg_distinct") and any(key.expression.type.composite for key in keys)
+    is_by_text = body.get("agg_distinct")                    # it can sort only by its values: see _in_order()
     return binder.builder.aggregate(name, values, is_distinct=body.get("agg_distinct", False),
                                     order_by=keys if is_by_text else binder.builder.ordered(keys), condition=condition,
                                     position=body.get("location"))
+
+
+def _in_order(binder: BaseExpressionBinder, call: plan.AggregateCall) -> plan.Expression:
+    """array_agg(DISTINCT ...), sorted again if the order of its values is not that of their texts."""
+    key = call.order_by[0] if call.is_distinct and call.order_by else None
+    if key is None or binder.builder.rank(key.expression) is key.expression:
+        return call
+    return plan.Call(call.type, "sorted by rank", (call, plan.Literal(BOOL, key.is_descending),
+                                                   plan.Literal(BOOL, key.nulls_first)))
 
 
 def _where(condition: plan.Expression, value: plan.Expression) -> plan.Expression:
@@ -163,7 +172,8 @@ def _where(condition: plan.Expression, value: plan.Expression) -> plan.Expressio
 def _labelled(binder: BaseExpressionBinder, call: plan.AggregateCall, value: plan.Expression) -> plan.Expression:
     """The least or greatest label, if `call` computes its rank."""
     argument = call.arguments[0] if call.name in ("min", "max") else None
-    if not isinstance(argument, plan.Call) or argument.name not in ("enum rank", "clock rank", "address rank"):
+    if not isinstance(argument, plan.Call) or argument.name not in (
+            "enum rank", "clock rank", "address rank", "rank and text"):
         return value
     return binder.builder.labelled(value, argument.arguments[0].type)
 

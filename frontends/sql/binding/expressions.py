@@ -248,8 +248,8 @@ class ExpressionBinder(BaseExpressionBinder):
                 inside = plan.Call(BOOL, "or", tuple([self.rows.compared_whole("=", value, other, position)
                                                       for other in others]))
             else:
-                inside = plan.Call(BOOL, "in", tuple(self.builder.unify([value, *self._listed(value, others)], "IN",
-                                                                        position)))
+                unified = self.builder.unify([value, *self._listed(value, others)], "IN", position)
+                inside = plan.Call(BOOL, "in", tuple(map(self.builder.equated, unified)))
         return self.builder.negate(inside) if names_of(body["name"])[-1] == "<>" else inside
 
     def _listed(self, value: plan.Expression, items: list[plan.Expression]) -> list[plan.Expression]:

@@ -62,6 +62,7 @@ class RowBinder:
         rows = [self.binder.bind_all(part) for part in parts if part is not None]
         unified = [self.builder.unify([value, *others], "IN", location_of(row))
                    for value, others in zip(left, zip(*rows, strict=True), strict=True)]
+        unified = [list(map(self.builder.equated, values)) for values in unified]
         lefts = tuple(values[0] for values in unified)
         candidates = zip(*(values[1:] for values in unified), strict=True)
         test: plan.Expression
@@ -206,7 +207,7 @@ class RowBinder:
         """Compares values of composite types. A NULL field equals another one, and comes after all values."""
         builder = self.builder
         if left.type.composite is None or right.type.composite is None:
-            left, right = builder.compare(operator, left, right, position).arguments
+            left, right = builder.operands(operator, [left, right], position)
         if left.type.composite is None:                      # beside a field of a collection
             return builder.compare(operator, left, right, position)
         one, other = builder.parts(left), builder.parts(right)

@@ -1,0 +1,53 @@
+"""The functions by which plans compare rows, and arrays of values that have an order of their own: values/ranks.py."""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import Like
+from phantomdb.core.values import BOOL, BYTES, TEXT, Type, array
+from phantomdb.core.values.casts import cast, to_text
+from phantomdb.core.values.ranks import rank_of
+
+_SIZE_BYTES = 4
+
+
+def _rank(types: Sequence[Type], value: Any) -> bytes:
+    return rank_of(types[0])(value)
+
+
+def _ranks(types: Sequence[Type], items: list[Any]) -> list[bytes | None]:
+    assert types[0].element is not None
+    rank = rank_of(types[0].element)
+    return [None if item is None else rank(item) for item in items]
+
+
+def _rank_and_text(types: Sequence[Type], value: Any) -> bytes:
+    text = to_text(value, types[0]).encode()
+    return _rank(types, value) + text + len(text).to_bytes(_SIZE_BYTES, "big")
+
+
+def _ranked_value(types: Sequence[Type], data: bytes | None, _null: None) -> Any:
+    if data is None:
+        return None
+    size = int.from_bytes(data[-_SIZE_BYTES:], "big")
+    return cast(data[-_SIZE_BYTES - size:-_SIZE_BYTES].decode(), TEXT, types[1])
+
+
+def _sorted(types: Sequence[Type], items: list[Any], is_descending: bool, nulls_first: bool) -> list[Any]:
+    assert types[0].element is not None
+    values = sorted([item for item in items if item is not None], key=rank_of(types[0].element), reverse=is_descending)
+    nulls = [None] * (len(items) - len(values))
+    return nulls + values if nulls_first else values + nulls
+
+
+scalar("sorted by rank", (Like.ARRAY, BOOL, BOOL), Like.ARRAY, _sorted, None,
+       "the array in order: descending or not, with NULL first or not", takes_types=True)
+scalar("value rank", (Like.ANY,), BYTES, _rank, None, "the sort key of a row or an array", takes_types=True)
+scalar("element ranks", (Like.ANY,), array(BYTES), _ranks, None, "the sort keys of an array's elements",
+       takes_types=True)
+scalar("rank and text", (Like.ANY,), BYTES, _rank_and_text, None, "a sort key from which the value can be read back",
+       takes_types=True)
+scalar("ranked value", (BYTES, Like.ELEMENT), Like.ELEMENT, _ranked_value, None,
+       "the value in such a sort key, of the second argument's type", is_strict=False, takes_types=True)
