@@ -10,9 +10,10 @@ from typing import Any
 
 from phantomdb.core.errors.statements import ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed
 from phantomdb.core.functions.arrays import MAX_ITEMS, TEXTS
+from phantomdb.core.functions.json.documents import inner
 from phantomdb.core.functions.numbers.arithmetic import scalar
 from phantomdb.core.functions.registry import Like
-from phantomdb.core.values import INT, JSON, JSON_NULL
+from phantomdb.core.values import INT, JSON
 
 
 def _with_element(items: list[Any] | None, index: int | None, item: Any) -> list[Any]:
@@ -35,7 +36,7 @@ def _with_slice(items: list[Any] | None, low: int | None, high: int | None, part
 def _with_member(document: Any, path: list[str | None], value: Any) -> Any:
     if any(key is None for key in path):
         raise NullValueNotAllowed("jsonb subscript in assignment must not be null")
-    return _set(document, [key or "" for key in path], JSON_NULL if value is None else value)
+    return _set(inner(document), [key or "" for key in path], inner(value))
 
 
 def _set(document: Any, path: list[str], value: Any) -> Any:
@@ -43,7 +44,7 @@ def _set(document: Any, path: list[str], value: Any) -> Any:
         return value
     key, *rest = path
     is_number = key.removeprefix("-").isdecimal()
-    if document is None or document is JSON_NULL:
+    if document is None:
         document = [] if is_number else {}
     if isinstance(document, dict):
         return {**document, key: _set(document.get(key), rest, value)}
@@ -54,7 +55,7 @@ def _set(document: Any, path: list[str], value: Any) -> Any:
     index = int(key) if int(key) >= 0 else len(document) + int(key)
     if not 0 <= index < MAX_ITEMS:
         raise InvalidParameterValue(f'path element "{key}" is out of range')
-    items = document + [JSON_NULL] * (index + 1 - len(document))
+    items = document + [None] * (index + 1 - len(document))
     items[index] = _set(document[index] if index < len(document) else None, rest, value)
     return items
 

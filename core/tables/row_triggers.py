@@ -31,6 +31,8 @@ class BlockTrigger:
         self.table, self.trigger = table, trigger
         self._condition = None if trigger.condition is None else _compiled(trigger.condition, inputs)
         self._columns = frozenset([inputs[column] for column in trigger.columns])
+        # these are computed after the triggers that may change the row, which see NULL
+        self._generated = [at for at, column in enumerate(table.columns) if column.generated and not trigger.is_after]
 
     def is_for(self, event: Event, assigned: Collection[int]) -> bool:
         """Whether the trigger is for this kind of change, and for the columns that an update assigns."""
@@ -46,6 +48,8 @@ class BlockTrigger:
         if new is None or old is None:
             return routines.fire(self.table, self.trigger, "DELETE", None, tuple(old or ())) if new is None else \
                 routines.fire(self.table, self.trigger, "INSERT", tuple(new), None)
+        if self._generated:
+            new = [None if at in self._generated else value for at, value in enumerate(new)]
         return routines.fire(self.table, self.trigger, "UPDATE", tuple(new), tuple(old))
 
     def fire_once(self, routines: Routines | None, operation: str) -> None:

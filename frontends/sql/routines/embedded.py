@@ -315,16 +315,24 @@ def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Callable[[lis
 
 
 class ChangedElement(EmbeddedExpression):
-    """The value of an array or of jsonb after a[1] := 2. Its text is `a[1], 2`."""
+    """The value of an array, jsonb or a row after a[1] := 2. Its text is `a[1], 2`. `name_count`: how many of the
+    leading names stand for that value: two of `new.price.amount`."""
+
+    def __init__(self, text: str, namespace: Namespace, name_count: int) -> None:
+        super().__init__(text, namespace)
+        self._name_count = name_count
 
     def _query(self, queries: BaseQueryBinder) -> plan.Query:
         binder = ExpressionBinder(queries, Scope(), c.SET)
         target, *values = [item["ResTarget"]["val"] for item in self.statement.node["SelectStmt"]["targetList"]]
         if len(values) != 1:
             raise SyntaxFailure(f"assignment source returned {len(values)} columns")
-        place = target["A_Indirection"]
-        name = ".".join(names_of(place["arg"].get("ColumnRef", {}).get("fields", [])))
-        value = with_subscripts(binder, binder.bind(place["arg"]), place["indirection"], binder.bind(values[0]), name)
+        place = target.get("A_Indirection") or {"arg": target, "indirection": []}
+        fields = place["arg"].get("ColumnRef", {}).get("fields", [])
+        own, parts = fields[:self._name_count], fields[self._name_count:]
+        before = binder.bind({"ColumnRef": {"fields": own}} if parts else place["arg"])
+        value = with_subscripts(binder, before, [*parts, *place["indirection"]], binder.bind(values[0]),
+                                ".".join(names_of(own)))
         column = queries.builder.column(value.type)
         return plan.Query(plan.Project(_NO_TABLE, (plan.Item(column, value),)), ("",), (column,))
 

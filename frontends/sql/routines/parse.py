@@ -153,13 +153,19 @@ class _Editor:
         if word in ("create", "alter", "drop") and following[:1] not in ([":"], ["="], ["."], ["["]) and (
                 {"collection", "enforced"} & set(self.words[index:(stop := self._until(index, {";"}))])):
             return self._stand_in(index, stop, f"DO '{MARK}{len(self.stand_ins)}'")
+        if following[::2] == [".", "."]:                     # row.field.part := ..., which the parser does not know
+            stop = index + 1
+            while self.words[stop:stop + 1] == ["."]:
+                stop += 2
+            if self.words[stop:stop + 1] in ([":"], ["="], ["["]):
+                return self._stand_in(index, stop, f'found["{MARK}{len(self.stand_ins)}"]')
         if word in ("open", "fetch", "move", "close") and following[:1] not in ([":"], ["="], ["."], ["["]) and (
                 self.words[index - 1] not in ("then", "else")):
             raise FeatureNotSupported(_CURSORS)
         return index + 1
 
     def _stand_in(self, first: int, stop: int, stand_in: str) -> int:
-        """Hides syntax of our own (extensions.py) from the parser."""
+        """Hides syntax from the parser, such as our own (extensions.py)."""
         self.stand_ins[stand_in] = self._text(first, stop)
         self._replace(first, stop, stand_in)
         return stop

@@ -177,9 +177,11 @@ class Compiler:
         steps = place["A_Indirection"]["indirection"] if "A_Indirection" in place else []
         path = _path(place["A_Indirection"]["arg"] if steps else place, statement) or []
         has_subscripts = any("A_Indices" in step for step in steps)
-        target = self._target(path if has_subscripts else [*path, *names_of(steps)], names)
-        value = ChangedElement(f"{written}, {text}", names) if has_subscripts else EmbeddedExpression(text, names)
-        return _assigning(target, value)
+        # the names after those of a variable or its field are of parts of that value
+        known = next((count for count in range(len(path), 1, -1) if names.find(path[:count])), len(path))
+        if has_subscripts or known < len(path):
+            return _assigning(self._target(path[:known], names), ChangedElement(f"{written}, {text}", names, known))
+        return _assigning(self._target([*path, *names_of(steps)], names), EmbeddedExpression(text, names))
 
     def _getdiag(self, node: Node, names: Namespace) -> Run:
         items = [(self._targets(self.body.datums[item.get("target", 0)], names)[0], exceptions.diagnostic(item["kind"]))
