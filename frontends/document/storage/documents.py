@@ -455,6 +455,6 @@ def _duplicate(table: DocumentTable, error: UniqueViolation, document: Document)
     by_path = {path: get(document, tuple(path.split("."))) for path, _ in keys}
     shown = {path: None if value is values.MISSING else value for path, value in by_path.items()}
     text = (f"E11000 duplicate key error collection: {table.table.name} index: {table.index_name(index)} dup key: "
-            f"{shown if document else error.detail}")
+            f"{shown if document and all(shown) else error.detail}")
     return DuplicateKey(text, {"ok": 0.0, "errmsg": text, "code": DuplicateKey.number, "index": 0,
                                "codeName": DuplicateKey.code_name, "keyPattern": dict(keys), "keyValue": shown})
