@@ -238,13 +238,20 @@ class Catalog:
         """The functions of one name, or all."""
         if not name:
             return [item for item in self._members(schema) if isinstance(item, Function)]
+        return list(self._named_functions().get((schema, name), ()))
+
+    @property
+    def has_functions(self) -> bool:
+        return bool(self._named_functions())
+
+    def _named_functions(self) -> dict[_Name, list[Function]]:
         if self._functions is None:                          # each call of a built-in function asks, too
             functions: dict[_Name, list[Function]] = {}
             for item in self.objects.values():
                 if isinstance(item, Function):
                     functions.setdefault((item.schema, item.name), []).append(item)
             self._functions = functions
-        return list(self._functions.get((schema, name), ()))
+        return self._functions
 
     def composites(self, schema: int) -> list[Composite]:
         return [item for item in self._members(schema) if isinstance(item, Composite)]

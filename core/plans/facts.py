@@ -28,7 +28,10 @@ RECORD = 256                             # it is for the row executor: stored re
 ROUTINE = 512                            # it calls a function that a user has defined
 WRITES = 1024                            # ... which may change rows
 OR = 2048
+EFFECTS = 4096                           # a call must be made even if its value is not needed: nextval(), or WRITES
 
+# Volatile functions that leave no trace: a call may be left out, or made twice.
+TRACELESS = frozenset({"random", "gen_random_uuid", "uuid_generate_v4", "clock_timestamp", "timeofday"})
 _NONE: frozenset[int] = frozenset()
 _IN_TURN = ("choice", "nullif")          # the vector executor computes their arguments more often than it should
 _WRITING = ("pg_notify",)                # its threads cannot write in the transaction
@@ -86,7 +89,8 @@ def _of_column(column: Any) -> Facts:
 def _of_call(call: Any) -> Facts:
     volatility = volatility_of(call.name, call.arguments)
     traits = 0 if volatility is Volatility.IMMUTABLE else CONTEXT if volatility is Volatility.STABLE else \
-        _of_routine(call) if call.name == "call routine" else CONTEXT | VOLATILE
+        _of_routine(call) if call.name == "call routine" else CONTEXT | VOLATILE | (
+            0 if call.name in TRACELESS else EFFECTS)
     if call.name == "or":
         traits |= OR
     columns = _NONE
@@ -106,7 +110,7 @@ def _of_call(call: Any) -> Facts:
 
 def _of_routine(call: Any) -> int:
     may_write = call.arguments[1].value
-    return CONTEXT | RECORD | ROUTINE | (VOLATILE | WRITES if may_write else 0)
+    return CONTEXT | RECORD | ROUTINE | (VOLATILE | WRITES | EFFECTS if may_write else 0)
 
 
 def _of_cast(cast: Any) -> Facts:

@@ -105,14 +105,25 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return None
         shape, constants, rows = lifted
         if rows is not None:
-            return Result(tag="INSERT", row_count=self.execute_many(row_text(text), unified(rows))) \
-                if shape.endswith(sql_text.ROWS) else None
+            return self._insert_each(row_text(text), unified(rows)) if shape.endswith(sql_text.ROWS) else None
         if not constants:
             return None
         if len(constants) >= LONG_LIST and (long := self._listed(text)) is not None:
             with long.placing():
                 return self.execute(long.text, long.lists)
         return self._generally(text, shape, constants, self.execute)
+
+    def _insert_each(self, text: str, rows: Sequence[Parameters]) -> Result | None:
+        """Runs the INSERT of one row for each. None: a default could tell that from one statement for all."""
+        if self.session.catalog.has_functions:
+            from phantomdb.plugin.rows import stable_defaults
+            try:
+                statement = self.bind(self._plans.statements(text, rows[0])[0], rows[0]).statement
+            except QueryError:                               # the whole text will raise it, with its position
+                return None
+            if isinstance(statement, plan.Insert) and stable_defaults(self.session.catalog, statement.table):
+                return None
+        return Result(tag="INSERT", row_count=self.execute_many(text, rows))
 
     def _generally(self, text: str, shape: str, constants: list[Any], run: Callable[[str, list[Any]], T]) -> T | None:
         """Calls `run` with the text in which parameters replace the constants. None: as above."""

@@ -6,6 +6,7 @@ from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.index_layout import Row
 from phantomdb.core.tables.row_triggers import fire_for_truncate
 from phantomdb.core.query.changes.locking import lock_table
+from phantomdb.core.query.changes.stable_calls import stable_defaults
 from phantomdb.core.query.planning.statistics import analyze
 from phantomdb.core.query.planning.counts import FEW_ROWS, counted, row_count
 from phantomdb.core.tables.changes import RowBatch, RowChange
@@ -18,4 +19,4 @@ from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
 __all__ = [
     "DEFAULT", "FEW_ROWS", "HIDDEN", "LOGICAL_BITS", "BoundQuery", "ChangeStream", "LiveQuery", "LiveUpdate", "Row",
     "RowBatch", "RowChange", "RowStatement", "RowTransaction", "Subscription", "analyze", "counted",
-    "fire_for_truncate", "lock_table", "moment_of", "past_timestamp", "row_count", "utc_now"]
+    "fire_for_truncate", "lock_table", "moment_of", "past_timestamp", "row_count", "stable_defaults", "utc_now"]

@@ -16,6 +16,7 @@ from phantomdb.core.plans.facts import PARAMETER, RECORD, ROUTINE, SUBQUERY, VOL
 from phantomdb.core.plans.rewrite import columns_of, outputs, references, substitute, transform, walk
 from phantomdb.core.query.changes.merges import Clause, RowMerge
 from phantomdb.core.query.changes.programs import ChangeProgram, over_row
+from phantomdb.core.query.changes.stable_calls import with_early_calls
 from phantomdb.core.tables.reach import reach_of
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.tables.statement import require_changeable
@@ -34,6 +35,7 @@ def compile_change(statement: plan.Change, engine: QueryEngine, catalog: Catalog
                    ) -> ChangeProgram:
     """`reads_records`: the query may return stored records, which only the row executor can. Raises WrongObjectType
     and FeatureNotSupported."""
+    statement = with_early_calls(statement, catalog)
     compiler = _Compiler(statement, engine, catalog)
     match statement:
         case plan.Insert():

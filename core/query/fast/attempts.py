@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, cast
 from phantomdb.core._ext.rows.session_fields import AttemptFields
 from phantomdb.core.functions.registry import Volatility, volatility_of
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import ELSEWHERE, ROUTINE, VOLATILE, facts
+from phantomdb.core.plans.facts import ELSEWHERE, ROUTINE, TRACELESS, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values.time_zones import zone_named
 
@@ -31,8 +31,6 @@ if TYPE_CHECKING:
     from phantomdb.core.values import Type
 
 MAX_DEPTH = 8                            # of triggers; the session counts deeper ones against its own limit
-# Volatile functions that leave no trace, so that a statement with them may run twice.
-_REPEATABLE = frozenset({"random", "gen_random_uuid", "uuid_generate_v4", "clock_timestamp", "timeofday"})
 
 
 class NeedsSession(Exception):
@@ -44,7 +42,7 @@ def needs_session(part: plan.Part, *, tries_functions: bool = False) -> bool:
     users do not count."""
     traits = facts(part).traits
     return bool(traits & (ELSEWHERE if tries_functions else ROUTINE | ELSEWHERE)) or (bool(traits & VOLATILE) and any(
-        isinstance(call, plan.Call) and call.name not in _REPEATABLE and call.name != "call routine"
+        isinstance(call, plan.Call) and call.name not in TRACELESS and call.name != "call routine"
         and volatility_of(call.name, call.arguments) is Volatility.VOLATILE for call in walk(part)))
 
 

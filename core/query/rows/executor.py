@@ -26,8 +26,8 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import InvalidLimit, InvalidOffset, StatementTooComplex
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, filtered
-from phantomdb.core.plans.facts import RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts
-from phantomdb.core.plans.rewrite import reading_names, walk
+from phantomdb.core.plans.facts import EFFECTS, RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts
+from phantomdb.core.plans.rewrite import reading_names, references, walk
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.ahead import ahead, first_rows
 from phantomdb.core.query.rows.common import CommonTables
@@ -95,7 +95,7 @@ def prepare(query: plan.Query, catalog: Catalog, engine: QueryEngine, core: Tran
             if isinstance(part, plan.Scan) and isinstance(table := catalog.get(part.table), Table):
                 engine.figures.of(table, core)
     asks = facts(query.plan).traits
-    is_forced = is_forced or bool(asks & RECORD)
+    is_forced = is_forced or bool(asks & RECORD) or (bool(asks & EFFECTS) and _has_unread_effects(query))
     preparer = _Preparer(catalog, engine, query, is_forced=is_forced)
     try:
         root = preparer.node(query.plan)
@@ -156,8 +156,7 @@ class _Preparer:
         """(the plan of a subquery in an expression, whether its result may differ for each outer row)"""
         cached = self._subplans.get(id(subquery))
         if cached is None:
-            inside = facts(subquery.plan)
-            is_correlated = bool(inside.columns) or inside.traits & (VOLATILE | WRITES) == VOLATILE
+            is_correlated = bool(facts(subquery.plan).columns)
             before, self.is_repeated = self.is_repeated, is_correlated
             physical = self.node(subquery.plan,
                                  Preference((), 1.0) if subquery.kind is plan.SubqueryKind.EXISTS else None)
@@ -413,6 +412,22 @@ class _Preparer:
 
 # -------------------------------------------------------------------- parts
 
+def _has_unread_effects(query: plan.Query) -> bool:
+    """Whether a call with effects gives a column that is not needed. DuckDB would not make that call. It drops the
+    unneeded columns of WITH and UNION ALL, too, which plans do not tell."""
+    read = references((query.plan, query.columns))
+    unread: list[plan.Part] = []
+    for part in walk(query.plan):
+        match part:
+            case plan.Project(items=items) | plan.Window(items=items) | plan.Aggregate(aggregates=items):
+                unread += [item.expression for item in items if item.column.id not in read]
+            case plan.With():
+                unread += [table.plan for table in part.tables]
+            case plan.SetOperation() | plan.Values():
+                unread.append(part)
+    return any(facts(part).traits & EFFECTS for part in unread)
+
+
 def _rehearsed(subplans: Sequence[PhysicalNode], expressions: Sequence[plan.Expression]) -> Sequence[PhysicalNode]:
     """The subplans of the expressions, if these have no effects."""
     return () if not subplans or any(facts(one).traits & (VOLATILE | ROUTINE) for one in expressions) else subplans
@@ -454,7 +469,9 @@ def _subqueries(expression: plan.Expression) -> Iterator[plan.Subquery]:
 
 
 def _is_semi_join(condition: plan.Expression) -> bool:
-    """Whether the condition is [NOT] EXISTS, or IN with a subquery."""
+    """Whether the condition is [NOT] EXISTS, or IN with a subquery. A join would repeat a volatile one for each row."""
+    if facts(condition).traits & VOLATILE:
+        return False
     if isinstance(condition, plan.Call) and condition.name == "not":
         inner = condition.arguments[0]
         return isinstance(inner, plan.Subquery) and inner.kind is plan.SubqueryKind.EXISTS

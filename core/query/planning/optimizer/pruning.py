@@ -10,7 +10,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import WRITES, facts
+from phantomdb.core.plans.facts import EFFECTS, facts
 from phantomdb.core.query.planning.optimizer.walks import with_plan
 
 Read = frozenset[int]
@@ -36,8 +36,8 @@ def _reading(read: Read, items: Iterable[plan.Item | plan.SortKey]) -> Read:
 
 
 def _kept(items: tuple[plan.Item, ...], read: Read) -> tuple[plan.Item, ...]:
-    """The items whose columns are read, and those that may change rows."""
-    kept = [item for item in items if item.column.id in read or facts(item.expression).traits & WRITES]
+    """The items whose columns are read, and those that have effects."""
+    kept = [item for item in items if item.column.id in read or facts(item.expression).traits & EFFECTS]
     return items if len(kept) == len(items) else tuple(kept)
 
 

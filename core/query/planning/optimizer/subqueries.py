@@ -20,6 +20,10 @@ def optimize_subqueries(query: plan.Query) -> plan.Query:
 def _optimized(part: Any) -> Any:
     if part.__class__ is not plan.Subquery:
         return part
-    used = () if part.kind is plan.SubqueryKind.EXISTS else part.outputs
-    tree = prune_columns(push_filters(plan.Query(part.plan, (), used))).plan
+    tree, used = part.plan, part.outputs
+    if part.kind is plan.SubqueryKind.EXISTS:
+        used = ()
+        if isinstance(tree, plan.Project) and tree.items:    # as in PostgreSQL, not even computed for their effects
+            tree = plan.Project(tree.input, ())
+    tree = prune_columns(push_filters(plan.Query(tree, (), used))).plan
     return part if tree is part.plan and used is part.outputs else replace(part, plan=tree, outputs=used)
