@@ -420,6 +420,7 @@ cdef struct NodeCursor:
     Memtable *memtable
     uint32_t current                 # the node; 0: on no entry
     uint32_t version
+    uint32_t before[MEMTABLE_MAX_HEIGHT]     # of the last backward search; 0 above the levels that it passed
 
 
 # Positions the cursor on a version of a node; node 0 is the end.
@@ -483,9 +484,21 @@ cdef int _seek(Cursor *self, const char *key, size_t key_size) noexcept nogil:
 
 
 cdef int _seek_before(Cursor *self, const char *key, size_t key_size) noexcept nogil:
-    cdef uint32_t before[MEMTABLE_MAX_HEIGHT]
     cdef NodeCursor *cursor = <NodeCursor *> self
-    _search(cursor.memtable, key, key_size, before)
+    _search(cursor.memtable, key, key_size, cursor.before)
+    return _show_oldest(cursor, cursor.before[0])
+
+
+# If the last backward search ended at this node, the next begins at the nearest other node on its path, which is a few
+# steps away. Nodes are never removed, so that one still precedes the key.
+cdef int _previous_key(NodeCursor *cursor) noexcept nogil:
+    cdef uint32_t *before = cursor.before
+    cdef int level = 0
+    while level < MEMTABLE_MAX_HEIGHT and before[level] == cursor.current:
+        level += 1
+    if level == 0 or level == MEMTABLE_MAX_HEIGHT or before[level] == 0:
+        return _seek_before(&cursor.base, cursor.base.key, cursor.base.key_size)
+    _search_from(cursor.memtable, before[level], level, cursor.base.key, cursor.base.key_size, before)
     return _show_oldest(cursor, before[0])
 
 
@@ -513,7 +526,7 @@ cdef int _next(Cursor *self) noexcept nogil:
     return _show(cursor, cursor.current, older) if older else _next_key(self)
 
 
-# Links only lead to older versions and later keys, so this searches from the newest version or from the head.
+# Links only lead to older versions and later keys, so this searches from the newest version or from an earlier key.
 cdef int _previous(Cursor *self) noexcept nogil:
     cdef NodeCursor *cursor = <NodeCursor *> self
     cdef const char *arena = cursor.memtable.arena
@@ -522,7 +535,7 @@ cdef int _previous(Cursor *self) noexcept nogil:
         return 0
     newest = load_u32(&node_at(arena, cursor.current).newest)
     if version_at(arena, newest).ts <= self.ts:
-        return _seek_before(self, self.key, self.key_size)
+        return _previous_key(cursor)
     return _show(cursor, cursor.current, version_above(arena, newest, self.ts))
 
 
