@@ -15,7 +15,7 @@ PAGE = Path(__file__).with_name("documents.md")
 MARK = "## What is there\n"
 INTRODUCTION = """
 Made by `python docs/make_documents.py` from the tables in `frontends/document`; `tests/docs/test_document_page.py`
-fails when it is out of date. Each name has a test: `tests/unit/test_document_*.py` fail where one has no example.
+fails when it is out of date. Each name has a test: `tests/frontends/document/` fails where one has no example.
 """
 
 FAMILIES = {"logic": "boolean, comparison, conditional, literal, variables",

@@ -44,7 +44,7 @@ MUTATIONS = {
         "tests/core/storage/test_ingest.py::test_a_manifest_that_cannot_be_written"),
     "an ingest goes below tables that it overlaps": Mutation(
         "core/storage/ingest.py", "if depth and overlapping(", "if False and overlapping(",
-        "tests/core/storage/test_ingest.py::test_any_history_equals_a_dictionary"),
+        "tests/core/storage/test_ingest.py::test_tables_go_as_deep_as_nothing_is_in_the_way"),
     "feeds are not told of an ingest": Mutation(
         "core/storage/ingest.py", "publish_ingest(timestamp, first, last)", "publish_ingest(timestamp, None, last)",
         "tests/core/storage/test_ingest.py::test_an_open_feed_sees_ingests_in_commit_order"),
@@ -170,7 +170,7 @@ MUTATIONS = {
         "tests/core/query/copies/test_copy_histories.py::test_any_history_gives_the_answers_of_the_row_executor"),
     "DuckDB always sorts NULL last": Mutation(
         "core/query/vector/lowering/expressions.py", "'FIRST' if key.nulls_first else 'LAST'", "'LAST'",
-        "tests/property/test_executors.py::test_executors_agree"),
+        "tests/core/query/vector/test_lower.py::test_sort_and_limit_give_the_first_rows"),
     "an error repeats the whole statement": Mutation(
         "core/errors/statements.py", "len(message) > MESSAGE_CHARACTERS_MAX", "False",
         "tests/frontends/sql/syntax/test_bad_input.py::test_what_is_too_large_is_refused"),

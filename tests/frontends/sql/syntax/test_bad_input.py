@@ -147,6 +147,7 @@ LARGE = {
     "an exponent": ("SELECT 1e1000000000::numeric", None),
     "a power": ("SELECT 10::numeric ^ 100000000", None),
     "a name": ("SELECT " + "x" * 2_000_000, None),
+    "a text that its error quotes": ("SELECT repeat('x', 2000000)::integer", None),
     "a table of 10,000 columns": (f"CREATE TABLE t ({', '.join(f'c{n} integer' for n in range(10_000))})",
                                   ProgramLimitExceeded),
     "a repeated text": ("SELECT length(repeat('x', 2000000000))", ProgramLimitExceeded),
