@@ -67,7 +67,7 @@ class Client:
         self.send = getattr(self, name)
         if name == "insert":
             self._statement = self.ask("sql", INSERT, [os.urandom(8).hex(), "first"])[-1]
-        self.link.be_patient()
+        self.link.clear_timeout()
 
     def ask(self, *call: Any) -> list[Any]:
         self._calls += 1

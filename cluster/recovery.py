@@ -83,7 +83,7 @@ def recover(directory: str, without: set[int], others: Sequence[str] = (), empty
                 groups.take_over(folders[0], identity.replica, group, groups.found_in(folders[:1])[holder],
                                  is_parent=True)
         if is_alone:
-            _go_on_alone(directory, identity, log)
+            _continue_alone(directory, identity, log)
         taken = groups.found_in(folders[:1])
         return replace(survivor, is_alone=is_alone, groups={group.number: taken[group.number] for group in due})
 
@@ -111,7 +111,7 @@ def _groups_due(known: GroupMap, found: dict[int, Found], without: set[int], emp
     return due
 
 
-def _go_on_alone(directory: str, identity: Identity, log: StoreLog) -> None:
+def _continue_alone(directory: str, identity: Identity, log: StoreLog) -> None:
     # This comes first: from here on the lost nodes are locked out, even if a later step fails.
     identity.cluster = os.urandom(16).hex()
     identity.keys, identity.renewed = identity.keys and identities.new_keys(), None

@@ -66,16 +66,16 @@ class Readers:
                 self.tell(loop, partial(self._rest, loop))
                 return
             try:
-                self.tell(loop, partial(_settle, future, subscription._take()))
+                self.tell(loop, partial(_complete, future, subscription._take()))
             except Exception as error:                       # noqa: BLE001 - the waiting task gets it
-                self.tell(loop, partial(_settle, future, error=error))
+                self.tell(loop, partial(_complete, future, error=error))
 
     def _rest(self, loop: asyncio.AbstractEventLoop) -> None:
         self._working -= 1
         self._start(loop)                                    # more may have been queued meanwhile
 
 
-def _settle(waiting: asyncio.Future[Any], result: Any = None, error: Exception | None = None) -> None:
+def _complete(waiting: asyncio.Future[Any], result: Any = None, error: Exception | None = None) -> None:
     if waiting.done():                                       # cancelled
         return
     if error is None:

@@ -46,7 +46,7 @@ def next_step(known: GroupMap, view: View) -> Step | None:
 
 def is_calm(known: GroupMap, view: View) -> bool:
     """A node that restarts must find its share as it left it."""
-    return (known.phase == "spread" and all(map(view.is_settled, known.groups))
+    return (known.phase == "spread" and all(map(view.is_stable, known.groups))
             and all(view.answers(node) or view.is_dead(known, node) for node in view.silent_s))
 
 
@@ -94,9 +94,9 @@ def _with_leader(known: GroupMap, view: View, group: Group) -> Group:
     if group.leader in map(node_of, group.replicas):
         return group
     led, sound = Counter(other.leader for other in known.groups), view.sound(group)
-    heir = min(group.replicas, key=lambda replica: (
+    transferee = min(group.replicas, key=lambda replica: (
         replica not in sound, node_of(replica) in known.draining, led[node_of(replica)], replica))
-    return replace(group, leader=node_of(heir))
+    return replace(group, leader=node_of(transferee))
 
 
 def _give_up(known: GroupMap, view: View) -> Step | None:
@@ -191,21 +191,21 @@ def _even_replicas(known: GroupMap, view: View) -> Step | None:
 def _even_leaders(known: GroupMap, view: View) -> Step | None:
     """The node that leads most passes a group on, if need be along a chain, to one that leads at least two fewer."""
     usable, led = view.usable(known), Counter(group.leader for group in known.groups)
-    heirs = {group.number: sorted({*map(node_of, view.sound(group))}.intersection(usable),
+    transferees = {group.number: sorted({*map(node_of, view.sound(group))}.intersection(usable),
                                   key=lambda node: (led[node], node)) for group in known.groups}
     for group in known.groups:
-        if group.leader not in usable and heirs[group.number]:
-            return Step("leaders", known.with_group(replace(group, leader=heirs[group.number][0])))
+        if group.leader not in usable and transferees[group.number]:
+            return Step("leaders", known.with_group(replace(group, leader=transferees[group.number][0])))
     for first in sorted(usable, key=lambda node: (-led[node], node)):
         if led[first] < min(led[node] for node in usable) + 2:
             break
         chains, reached = {first: known}, [first]            # by node: the map in which the chain ends there
         for node in reached:
             for group in known.groups:
-                for heir in heirs[group.number] if group.leader == node else ():
-                    if heir not in chains:
-                        chains[heir] = chains[node].with_group(replace(group, leader=heir))
-                        reached.append(heir)
-                        if led[heir] < led[first] - 1:
-                            return Step("leaders", chains[heir])
+                for transferee in transferees[group.number] if group.leader == node else ():
+                    if transferee not in chains:
+                        chains[transferee] = chains[node].with_group(replace(group, leader=transferee))
+                        reached.append(transferee)
+                        if led[transferee] < led[first] - 1:
+                            return Step("leaders", chains[transferee])
     return None

@@ -323,7 +323,7 @@ class Groups:
         replica = self.replica(group.number)
         is_leaving = False
         if replica is not None and replica.is_leading and (
-                group.leader != self.node.number or not steering.is_settled(group, replica.raft.members)):
+                group.leader != self.node.number or not steering.is_stable(group, replica.raft.members)):
             is_leaving = replica.call(partial(self._take_step, group))
         if is_leaving:
             self._leaving_since.setdefault(group.number, time.monotonic())

@@ -50,7 +50,7 @@ def move(known: GroupMap, view: View, number: int, source: int, target: int) -> 
     _require_leader(view, group)
     if group.is_splitting or group.is_new:
         raise InvalidArgument(f"group {number} is being split: wait for that; see phantomdb cluster status")
-    if not view.is_settled(group):
+    if not view.is_stable(group):
         raise InvalidArgument(f"group {number} is being moved already: wait for that; see phantomdb cluster status")
     if not view.can_move(group):
         raise InvalidArgument(f"most replicas of group {number} do not keep up: see phantomdb cluster status")

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 LAG_MS_MAX = 1000                        # the lag up to which a replica may take over a duty
 
 
-def is_settled(group: Group, members: Members) -> bool:
+def is_stable(group: Group, members: Members) -> bool:
     return {*members.voters} == {*group.replicas} == {*members.all}
 
 
@@ -45,7 +45,7 @@ def next_members(group: Group, raft: Raft) -> tuple[tuple[int, ...], tuple[int, 
     learners = tuple(sorted({*group.replicas} - {*members.voters}))
     if learners != tuple(sorted(members.learners)):
         return members.voters, learners
-    if not is_settled(group, members) and all(_has_caught_up(raft, replica) for replica in learners):
+    if not is_stable(group, members) and all(_has_caught_up(raft, replica) for replica in learners):
         return tuple(sorted(group.replicas)), ()
     return None
 

@@ -33,7 +33,7 @@ class View(NamedTuple):
         """The nodes that may get replicas and leaders."""
         return sorted(node for node in self.silent_s if self.answers(node) and node not in known.draining)
 
-    def is_settled(self, group: Group) -> bool:
+    def is_stable(self, group: Group) -> bool:
         """Whether it has a leader, and the members that the map names, and has no part in a split."""
         led = self.led.get(group.number)
         return led is not None and not (group.leaving or group.is_splitting or group.is_new) and {
@@ -47,7 +47,7 @@ class View(NamedTuple):
     def can_move(self, group: Group) -> bool:
         """Any one replica may then make way for a new one: that votes in its place only once it keeps up, so as many
         voters are sound afterwards as before."""
-        return self.is_settled(group) and self.led[group.number].members.has_majority(self.sound(group))
+        return self.is_stable(group) and self.led[group.number].members.has_majority(self.sound(group))
 
 
 def sharing(zones: Mapping[int, str], node: int, others: Iterable[int]) -> int:

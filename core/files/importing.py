@@ -50,7 +50,7 @@ from phantomdb.core.values import JSON, TEXT, Type
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
 
-SHOWN_ROWS = 10                          # of a trial
+SHOWN_ROWS = 10                          # of a dry run
 _NO_ROW_AT_FAULT = (DatatypeMismatch, DuplicateColumn, FeatureNotSupported, GeneratedColumn, InvalidDefinition,
                     SyntaxFailure, UndefinedColumn, UndefinedObject, UndefinedTable)
 
@@ -99,7 +99,7 @@ class Import(Struct):
     primary_key: Sequence[str] = ()
     batch_rows: int | None = None
     file_name: str = ""                  # its suffix may tell the format
-    is_trial: bool = False               # nothing is changed; Done has the first rows
+    is_dry_run: bool = False             # nothing is changed; Done has the first rows
     caller: str = "command"              # or copy, load, request: messages spell options as this caller does
     tables: Sequence[str] = ()           # of a SQLite database: all that are imported, in this order
 
@@ -113,7 +113,7 @@ class Done(Struct):
     refused: list[str]                   # the location of each rejected row, and why
     created: str                         # the CREATE TABLE statement, if there was one
     notes: Sequence[str] = ()            # what was guessed
-    shown: Sequence[Sequence[Any]] = ()  # of a trial: names of columns, then the first rows
+    shown: Sequence[Sequence[Any]] = ()  # of a dry run: names of columns, then the first rows
 
 
 class FileGuess(UserWarning):
@@ -170,11 +170,11 @@ class Importer:
         size = Path(job.path).stat().st_size
         started = time.perf_counter()
         table = self.find()
-        mode = job.mode or ("create" if table is None or job.is_trial else "")
+        mode = job.mode or ("create" if table is None or job.is_dry_run else "")
         if mode == "add":
             mode = "create" if table is None else "append"
         is_collection = table.is_flexible if table is not None else source.is_extended
-        if not job.is_trial and (not mode or (mode == "create" and table is not None)):
+        if not job.is_dry_run and (not mode or (mode == "create" and table is not None)):
             raise DuplicateTable(f"{'collection' if is_collection else 'table'} {job.name} already exists: use "
                                  "--append to add to it, or --replace")
         if mode != "create" and (job.types or job.primary_key):
@@ -195,15 +195,15 @@ class Importer:
                     [*source.notes, *self.notes], preview)
 
     def into_table(self, table: Table | None, mode: str, progress: Progress) -> tuple[int, list[Sequence[Any]]]:
-        """(the number of rows, the first rows of a trial)"""
+        """(the number of rows, the first rows of a dry run)"""
         if mode == "create":
             table = self.create()
         elif table is not None:
             self.match_columns(table)
-        rows = 0 if self.job.is_trial or table is None else self.load(table, mode, progress)
+        rows = 0 if self.job.is_dry_run or table is None else self.load(table, mode, progress)
         if mode == "create" and self.source.kind == "sqlite":
             self.keep_schema()
-        return rows, self.first_rows() if self.job.is_trial else []
+        return rows, self.first_rows() if self.job.is_dry_run else []
 
     def into_collection(self, mode: str, progress: Progress) -> tuple[int, list[Sequence[Any]]]:
         from phantomdb.core.files.documents import WHOLE, documents_of, import_documents
@@ -216,7 +216,7 @@ class Importer:
             names = unique_names([name or f"column{position}" for position, name in enumerate(source.names, 1)])
             types = source.look(None, [JSON if name == WHOLE else None for name in names])
             documents = documents_of(source.batches(progress.set_bytes), names, types)
-        if job.is_trial:
+        if job.is_dry_run:
             return 0, [["document"], *([str(document)] for document in islice(documents, SHOWN_ROWS))]
         return import_documents(self.session, job.name.name, documents, replaces=mode == "replace",
                                 batch_rows=job.batch_rows, report=progress.set_rows), []
@@ -225,7 +225,7 @@ class Importer:
         """Gives the new table what the SQLite database declares for it."""
         from phantomdb.core.files.sqlite.schema import Keeper
         keeper = Keeper(self.sql, self.source.path, self.source.table, self.job.name, self.job.tables,
-                        is_trial=self.job.is_trial)
+                        is_dry_run=self.job.is_dry_run)
         keeper.run(self.types, self.key)
         self.created = ";\n".join([self.created, *keeper.statements])
         self.notes += keeper.notes
@@ -276,7 +276,7 @@ class Importer:
         self.created = f"CREATE TABLE {job.name} ({', '.join(parts)})"
         if any(len(name.encode()) > MAX_NAME_BYTES for name in source.names) and not job.columns:
             self.notes.append(f"names of more than {MAX_NAME_BYTES} bytes are cut (--columns says others)")
-        if job.is_trial:
+        if job.is_dry_run:
             return None
         self.sql.execute(self.created)
         self.is_created = True

@@ -57,7 +57,7 @@ class Hub:
         if not listeners:
             self._listeners.pop((listener.database, channel), None)
 
-    def settle(self) -> None:
+    def catch_up(self) -> None:
         """Waits until the listeners have all that is committed so far."""
         until_ts = self.store.engine.visible_timestamp
         with self._told:
@@ -104,7 +104,7 @@ class Listener(Subscription[Notification]):
     def __init__(self, engine: QueryEngine, database: str, channels: Collection[str] = (), since: int | None = None,
                  timeout_s: float | None = None) -> None:
         self._hub = hub = engine.shared(Hub, engine.store)
-        super().__init__(hub.settle, timeout_s)
+        super().__init__(hub.catch_up, timeout_s)
         self.database = database
         self._after: dict[str, int] = {}                     # by channel: only commits after this timestamp count
         self._queue: deque[Notification] = deque()
@@ -185,9 +185,9 @@ class Listener(Subscription[Notification]):
                 self._queued_bytes -= _size(taken[-1])
         return taken
 
-    def settle(self) -> None:
+    def catch_up(self) -> None:
         """Waits until it has all that is committed so far."""
-        self._settle()
+        self._catch_up()
 
     def when_ready(self, call: Callable[[], object]) -> None:
         """Has `call` called in another thread whenever there may be more to take. It must be quick, and not raise."""

@@ -207,13 +207,15 @@ class Builder:
             error.position = error.position or position
             raise
 
-    def settle(self, expression: plan.Expression) -> plan.Expression:
+    def resolve_type(self, expression: plan.Expression) -> plan.Expression:
         """Types an expression whose context asks for no type: a quoted literal becomes text."""
         if isinstance(expression, plan.Parameter) and expression.index not in self.asked_types:
-            settled = self.cast(expression, TEXT) if is_untyped(expression) else expression
+            typed = self.cast(expression, TEXT) if is_untyped(expression) else expression
             self.asked_types.pop(expression.index, None)     # INSERT ... SELECT $1 asks for its type later
-            return settled
+            return typed
         return self.cast(expression, TEXT) if is_untyped(expression) else expression
+
+    settle = resolve_type                                    # its name in 0.1.0
 
     def assign(self, expression: plan.Expression, target: Type, name: str, position: int | None = None
                ) -> plan.Expression:
@@ -312,14 +314,14 @@ class Builder:
                 continue
             fields, is_null = self.parts(value)
             ordered += self.ordered([plan.SortKey(is_null, key.nulls_first, key.nulls_first), *[
-                plan.SortKey(self.settle(field), is_descending, is_descending) for field in fields]])
+                plan.SortKey(self.resolve_type(field), is_descending, is_descending) for field in fields]])
         return tuple(ordered)
 
     def row(self, type_: Type, fields: Sequence[plan.Expression], is_null: plan.Expression = plan.FALSE
             ) -> plan.Expression:
         """The value of a composite type that has these fields."""
         texts = []
-        for field in map(self.settle, fields):
+        for field in map(self.resolve_type, fields):
             text = self.cast(field, TEXT)
             texts.append(self.call("left", [text, self.literal(1)]) if field.type == BOOL else text)
         value: plan.Expression = plan.Call(type_, "record", (plan.Call(array(TEXT), "array", tuple(texts)),))
@@ -334,7 +336,7 @@ class Builder:
         assert row is not None
         if name not in row.names:
             raise UndefinedColumn(f'column "{name}" not found in data type {row.name}', column=name)
-        return self.settle(self.parts(value).fields[row.names.index(name)])
+        return self.resolve_type(self.parts(value).fields[row.names.index(name)])
 
     def parts(self, value: plan.Expression) -> RowParts:
         """The inverse of row(). Only a value that comes from elsewhere is taken apart when the plan runs."""

@@ -217,7 +217,7 @@ class Background:
         """Inside the block, the tables hold every commit made before it and none made later."""
         with self._flush_mutex:
             moment = self.control.cut_memtables()
-            if self.store.replica is not None and not self.control.wait_until_settled(moment, MAJORITY_WAIT_MS):
+            if self.store.replica is not None and not self.control.wait_until_decided(moment, MAJORITY_WAIT_MS):
                 raise CommitUnknown
             for partition in range(self.store.manifest.partitions):
                 self._flush_memtables(partition, self.control.immutable_memtables(partition, moment))

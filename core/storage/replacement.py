@@ -32,7 +32,7 @@ def replace_database(files: FileSystem, directory: str, options: Options, node_s
         finally:
             manifest.close()
         files.write_file_atomically(os.path.join(directory, REPLACE), REMOVE)
-        _go_on(files, directory)
+        _resume(files, directory)
     finally:
         lock.release()
 
@@ -50,12 +50,12 @@ def finish_replacement(files: FileSystem, directory: str) -> None:
     if not database_exists(files, directory) and files.exists(os.path.join(directory, REPLACE)):
         lock = files.lock(os.path.join(directory, LOCK))
         try:
-            _go_on(files, directory)
+            _resume(files, directory)
         finally:
             lock.release()
 
 
-def _go_on(files: FileSystem, directory: str) -> None:
+def _resume(files: FileSystem, directory: str) -> None:
     arriving, marker = os.path.join(directory, ARRIVING), os.path.join(directory, REPLACE)
     if files.read_file(marker) == REMOVE:
         names = [name for name in files.list_dir(directory) if is_ours(name) and name != LOCK]

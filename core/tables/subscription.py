@@ -16,10 +16,10 @@ T = TypeVar("T")
 
 class Subscription(Resource, Generic[T]):
     """A subscription. Iterate over it, or set `_on_ready` and call _take(). Use it in one thread at a time. Iteration
-    ends after `timeout_s` without an item. `settle`: takes into account everything committed before its call."""
+    ends after `timeout_s` without an item. `catch_up`: takes into account everything committed before its call."""
 
-    def __init__(self, settle: Callable[[], object], timeout_s: float | None = None) -> None:
-        self._settle, self._timeout_s = settle, timeout_s
+    def __init__(self, catch_up: Callable[[], object], timeout_s: float | None = None) -> None:
+        self._catch_up, self._timeout_s = catch_up, timeout_s
         self._woken: threading.Event | None = None           # wakes threads waiting in next()
         self._error: PhantomError | None = None
         self.is_closed = False
@@ -57,7 +57,7 @@ class Subscription(Resource, Generic[T]):
         up, or the subscription was closed."""
         deadline = None if timeout_s is None else time.monotonic() + timeout_s
         woken = self._woken = self._woken or threading.Event()
-        self._settle()
+        self._catch_up()
         while not self.is_closed:
             woken.clear()
             item = self._take()

@@ -47,7 +47,7 @@ from phantomdb.frontends.document.sorting import Empty, path_values
 from phantomdb.frontends.document.stages.compiler import Pipeline
 from phantomdb.frontends.document.storage.names import check_name, find, is_listed, renamed, table_in
 from phantomdb.frontends.document.storage.tables import ID, document_table
-from phantomdb.frontends.document.updates.compiler import quick_update
+from phantomdb.frontends.document.updates.compiler import fast_update
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 from phantomdb.frontends.document.watching import ChangeStream
 from phantomdb.plugin.ddl import Change, create_index, drop_index, drop_relations
@@ -277,7 +277,7 @@ class Collection:
                    sort: SortArgument | None = None, comment: Any = None) -> UpdateResult:
         fast = self._runner.fast
         if fast is not None and filter and not (upsert or collation or array_filters or hint or session):
-            change = quick_update(update)
+            change = fast_update(update)
             if change is not None and (counts := fast.change_by_id(
                     self._runner.session(None), filter, change.apply_plain)) is not None:
                 matched, modified = counts

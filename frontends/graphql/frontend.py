@@ -63,7 +63,7 @@ class GraphqlSubscription(Subscription[GraphqlResult]):
 
     def __init__(self, source: Subscription[Any], write: Callable[[Any], GraphqlResult] | None,
                  refuse: Callable[[PhantomError], GraphqlResult]) -> None:
-        super().__init__(source._settle)
+        super().__init__(source._catch_up)
         self._source, self._write, self._refuse = source, write, refuse
         source._on_ready = self._wake
         self.taken_s = 0.0                                   # how long the last _take() took

@@ -5,7 +5,7 @@
     login.py         the startup message, keys, cancellation
     backend.py       simple and extended queries        portals.py   prepared statements and portals
     copying.py       COPY's own messages                formats.py   values as text and in binary
-    quick.py         statements that are answered without a thread (_ext/quick_queries.pyx)
+    fast_calls.py    statements that are answered without a thread (_ext/fast_queries.pyx)
     output.py        what goes to the client            messages.py  the fields of messages
 
 It is a plug-in: it imports only what docs/frontends.md lists.

@@ -17,6 +17,7 @@ from typing import IO, TYPE_CHECKING, cast
 
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.fields import read_bind
+from phantomdb.frontends.postgres.fast_calls import FastCalls
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat
 from phantomdb.frontends.postgres.idling import IdleTimer
 from phantomdb.frontends.postgres.messages import (
@@ -34,7 +35,6 @@ from phantomdb.frontends.postgres.messages import (
     message,
 )
 from phantomdb.frontends.postgres.portals import Portal, Prepared, TextFormats, adopted, require_types
-from phantomdb.frontends.postgres.quick import Quick
 from phantomdb.frontends.postgres.reports import Reports
 from phantomdb.plugin.errors import (
     DatabaseClosed,
@@ -80,7 +80,7 @@ class Backend:
         self._portals: dict[str, Portal] = {}
         self._text_formats = TextFormats(self._sql)
         self.idle = IdleTimer(self._sql, host.wake)
-        self.quick = Quick(host, self._sql, self._portals, self.idle.restart)
+        self.fast = FastCalls(host, self._sql, self._portals, self.idle.restart)
         self._text, self._script = "", deque[Statement]()    # of the Query that runs, and what is left of it
         self._incoming: copying.Incoming | None = None
         self._is_simple = self._is_skipping = self._is_last = False
@@ -108,12 +108,12 @@ class Backend:
 
     def handle_known(self, data: bytes) -> bool:
         """Answers bytes that are a whole request for a known statement. False: they are not, and nothing was done."""
-        request = self.quick.request(data)
+        request = self.fast.request(data)
         if request is None:
             return False
         self._sql.forget_text()
         try:
-            if not self._host.run("query", partial(self.quick.run_waiting, request)):
+            if not self._host.run("query", partial(self.fast.run_waiting, request)):
                 return False
             self._reports.notices()
             self._output.put(request.out)
@@ -141,7 +141,7 @@ class Backend:
         self._reports.settings()
         if self._scope != (scope := self._sql.scope):
             self._scope = scope
-            self.quick.forget()
+            self.fast.forget()
         if not session.in_transaction:
             self._portals.clear()
             self._reports.notifications(waits=True)
@@ -159,7 +159,7 @@ class Backend:
         if self._is_idle:
             self.idle.read_settings()
             self.idle.since_s = min(self.idle.since_s, time.monotonic())
-        self.quick.is_ready = self._is_idle and self._output.encoding == "utf-8" and not (
+        self.fast.is_ready = self._is_idle and self._output.encoding == "utf-8" and not (
             self._session.is_failed or self._has_waiting_portals)
 
     def close(self) -> None:
@@ -172,7 +172,7 @@ class Backend:
         fields = Fields(body, self._output.encoding)
         self._text = fields.text()
         fields.end()
-        self.quick.unnamed = None
+        self.fast.unnamed = None
         self._portals.pop("", None)
         statements = self._sql.split(self._text)
         if not statements:
@@ -202,7 +202,7 @@ class Backend:
             self._output.put(form.head)
         self._complete(statement, result, self._send(form, result.fetchmany) if has_rows else result.row_count)
         if is_whole:
-            self.quick.learn_text(self._text, statement, form, result.tag)
+            self.fast.learn_text(self._text, statement, form, result.tag)
 
     def _function_call(self, _body: bytes) -> None:
         raise FeatureNotSupported("calls of functions by their id, which large objects use; call it by SELECT")
@@ -217,17 +217,17 @@ class Backend:
         if name and name in self._sql.prepared:
             raise DuplicateStatement(f'prepared statement "{name}" already exists')
         if not name:
-            self.quick.unnamed = None
+            self.fast.unnamed = None
         prepared = self._host.run("prepare", partial(self._prepared, None if name else body, text, declared))
         if name:
             self._sql.prepared[name] = prepared
         else:
-            self.quick.unnamed = prepared
+            self.fast.unnamed = prepared
         self._output.put(PARSE_COMPLETE)
 
     def _prepared(self, key: bytes | None, text: str, declared: Sequence[int]) -> Prepared:
         """`key`: under which an unnamed statement is kept, since many drivers send it again for each run."""
-        parsed = self.quick.parsed
+        parsed = self.fast.parsed
         if key is not None and (kept := parsed.get(key)) is not None and kept.is_as_new(self._sql):
             return kept
         statements = self._sql.split(text)
@@ -241,7 +241,7 @@ class Backend:
         return prepared
 
     def _statement(self, name: str) -> Prepared:
-        prepared = self._sql.prepared.get(name) if name else self.quick.unnamed
+        prepared = self._sql.prepared.get(name) if name else self.fast.unnamed
         if prepared is None:
             raise UndefinedStatement(f'prepared statement "{name}" does not exist' if name else
                                      "unnamed prepared statement does not exist")
@@ -316,7 +316,7 @@ class Backend:
         elif name:
             self._sql.prepared.pop(name, None)
         else:
-            self.quick.unnamed = None
+            self.fast.unnamed = None
         self._output.put(CLOSE_COMPLETE)
 
     def _execute(self, body: bytes) -> None:
@@ -359,7 +359,7 @@ class Backend:
                 return
             result = portal.result = self._sql.run(portal.description, portal.values, is_last=self._is_last)
             self._reports.notices()
-            self.quick.learn(portal, result.tag)
+            self.fast.learn(portal, result.tag)
         elif self._session.is_failed:
             raise TransactionAborted
         elif form.columns is None:

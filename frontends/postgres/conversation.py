@@ -92,7 +92,7 @@ class PostgresConversation:
     def answer_at_once(self, data: bytes) -> bytes | None:
         if self._received or (backend := self._backend) is None:
             return None
-        answer = backend.quick.answer(data)
+        answer = backend.fast.answer(data)
         backend.idle.since_s = math.inf if answer is None else monotonic()
         return answer
 

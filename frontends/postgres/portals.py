@@ -22,8 +22,8 @@ from phantomdb.plugin.postgres import Columns, Cursor, Description, PreparedStat
 from phantomdb.plugin.values import Kind, Type
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.postgres._ext.fast_queries import Known
     from phantomdb.frontends.postgres._ext.fields import ValueReader
-    from phantomdb.frontends.postgres._ext.quick_queries import Known
     from phantomdb.plugin.sessions import Result
 
 FORMATS_MAX = 16                         # kept for a statement
@@ -47,7 +47,7 @@ class Prepared(PreparedStatement):
         self._description = Description(statement, (), None) if self.is_empty else sql.describe(statement, self.types)
         self._readers: dict[tuple[bytes, str], ValueReader] = {}
         self._formats: dict[tuple[bytes, str], RowFormat] = {}
-        self.known: dict[bytes, Known] = {}                  # by the formats of Bind (quick.py)
+        self.known: dict[bytes, Known] = {}                  # by the formats of Bind (fast_calls.py)
 
     def described(self, sql: Statements) -> Description:
         """The statement as it would run now. ResultTypeChanged: the client has been told other columns."""

@@ -64,7 +64,7 @@ class Reports:
         if listener.channels != self._session.channels:
             listener.listen_to(self._session.channels)
         if waits and self._session.channels:
-            listener.settle()
+            listener.catch_up()
         for channel, payload, sender, _ in listener.take_all(NOTIFIED_BYTES):
             self._output.put(message(b"A", INT32.pack(sender) + f"{channel}\0{payload}\0".encode(
                 self._output.encoding, "replace")))

@@ -116,7 +116,7 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
             print(f"note: {shown(note)}", file=sys.stderr)
         if done.created:
             print(shown(done.created))
-        if job.is_trial:
+        if job.is_dry_run:
             if done.shown:
                 print_table("", list(done.shown[0]), [["" if cell is None else cell for cell in row]
                                                       for row in done.shown[1:]])
@@ -143,7 +143,7 @@ def _tables_of(job: Import) -> list[str]:
 
 def _target(target: str, job: Import) -> str:
     """The database to use. A dry run does not create it."""
-    if job.is_trial and "://" not in target and not Path(target).exists():
+    if job.is_dry_run and "://" not in target and not Path(target).exists():
         return ":memory:"
     return target
 
@@ -152,7 +152,7 @@ def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import) -> int:
     """Run a SQL script, such as pg_dump writes; return the exit status."""
     from phantomdb.cli.shell import Shell, read_all
     from phantomdb.core.files.scripts import opened_script
-    if job.is_trial:
+    if job.is_dry_run:
         print("This is a script of SQL: its statements are run one after the other.")
         return 0
     with opened_script(job.path, job.form.encoding) as (text, notes), open(os.devnull, "w", encoding="utf-8") as output:

@@ -33,7 +33,7 @@ from phantomdb.protocol.errors import (
 from phantomdb.protocol.transport import Patience, Transport, within
 
 T = TypeVar("T")
-GO_ON_TIMEOUT_S = 30.0                   # for a server that was lost in the middle of a call
+RETRY_TIMEOUT_S = 30.0                   # for a server that was lost in the middle of a call
 LOSSES_MAX = 5                           # retries of one call, which may be what kills the server
 PAUSE_S, LONGEST_PAUSE_S = 0.05, 0.5
 STOP_TIMEOUT_S = 1.0                     # the wait for a cancelled call to stop; then the next call waits for it
@@ -185,14 +185,14 @@ class Connection:
             else:
                 self._is_in_doubt = True
             if transport is None or self.session.is_lost:
-                return await self._go_on(ConnectionLost(), number, self._as_text(call), is_sent=False)
+                return await self._retry(ConnectionLost(), number, self._as_text(call), is_sent=False)
             try:
                 return await self._ask(transport, number, call)
             except (ConnectionLost, NotLeader) as error:
                 if self.state is not CALLING or not await self._is_gone(error):
                     raise
                 lost = ConnectionLost(str(error))
-            return await self._go_on(lost, number, self._as_text(call), is_sent=transport.has_sent(number))
+            return await self._retry(lost, number, self._as_text(call), is_sent=transport.has_sent(number))
         finally:
             if self.state is CALLING:
                 self.state = IDLE
@@ -361,7 +361,7 @@ class Connection:
         _, number, parameters = call
         return "sql", next(text for text, known in self.statements.items() if known.number == number), parameters
 
-    async def _go_on(self, lost: ConnectionLost, number: int, call: tuple[Any, ...], *, is_sent: bool) -> Message:
+    async def _retry(self, lost: ConnectionLost, number: int, call: tuple[Any, ...], *, is_sent: bool) -> Message:
         """Makes a call for which there is no socket, if that is safe. `is_sent`: a server may have got it."""
         session, (name, *arguments) = self.session, call
         effects = session.effects(name, arguments)
@@ -403,7 +403,7 @@ class Connection:
     async def _again(self, lost: ConnectionLost, number: int, call: tuple[Any, ...], *, only_reads: bool,
                      is_sent: bool = False) -> Message:
         """Connects and sends the call until there is an answer, or the time or the retries run out."""
-        deadline, pause_s, losses = time.monotonic() + GO_ON_TIMEOUT_S, PAUSE_S, 0
+        deadline, pause_s, losses = time.monotonic() + RETRY_TIMEOUT_S, PAUSE_S, 0
         while losses < LOSSES_MAX:
             may_be_done = is_sent and not only_reads
             try:

@@ -9,7 +9,7 @@ import weakref
 from collections import deque
 
 from phantomdb.client import pages
-from phantomdb.client.connection import CALLING, GO_ON_TIMEOUT_S, IDLE, LONGEST_PAUSE_S, PAUSE_S, Connection
+from phantomdb.client.connection import CALLING, IDLE, LONGEST_PAUSE_S, PAUSE_S, RETRY_TIMEOUT_S, Connection
 from phantomdb.client.dialing import Dialer, is_out_of_files
 from phantomdb.client.routes import Routes
 from phantomdb.client.servers import FolderServer
@@ -70,7 +70,7 @@ class Pool:
     async def _open(self, connection: Connection) -> None:
         """A server that has answered before is waited for, as in a call. A dying server of a folder may still accept a
         connection; then another is found or started."""
-        timeout_s = GO_ON_TIMEOUT_S if self._has_connected else FIRST_TIMEOUT_S if self.target.is_folder else 0.0
+        timeout_s = RETRY_TIMEOUT_S if self._has_connected else FIRST_TIMEOUT_S if self.target.is_folder else 0.0
         deadline_s, pause_s = time.monotonic() + timeout_s, PAUSE_S
         while True:
             try:

@@ -10,5 +10,5 @@
     link.py        a blocking socket that sends calls and reads answers
     servers.py     what a URL says, and which of several servers to try
     questions.py   what nodes and administrators ask a node of a cluster
-    _ext/          frames, MessagePack and the server's quick path, in Cython
+    _ext/          frames, MessagePack and the server's fast path, in Cython
 """

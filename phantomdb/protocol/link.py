@@ -28,7 +28,7 @@ class Link:
         """The answer to the call with this number."""
         return self.transport.poll(number) or BLOCKING.finish(self.transport.answer(number, self._patience))
 
-    def be_patient(self) -> None:
+    def clear_timeout(self) -> None:
         """Wait for answers without a timeout from now on."""
         self._patience = within(None)
 

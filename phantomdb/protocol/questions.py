@@ -38,7 +38,7 @@ def ask_once(target: Target, what: str, *arguments: Any, is_patient: bool = Fals
     """One attempt. With `is_patient` there is no timeout for the answer."""
     link = target.servers.link()
     if is_patient:
-        link.be_patient()
+        link.clear_timeout()
     try:
         link.send([0, "cluster", target.key, what, *arguments])
         answer = link.answer(0)

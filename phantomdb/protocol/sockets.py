@@ -28,7 +28,7 @@ def ask_whether_alive(connection: socket.socket) -> None:
             connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
 
-def is_far(connection: socket.socket) -> bool:
+def is_remote(connection: socket.socket) -> bool:
     """Whether the other end is another machine. Raises OSError if the connection has ended."""
     from ipaddress import ip_address
     address = ip_address(connection.getpeername()[0].partition("%")[0])

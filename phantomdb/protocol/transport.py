@@ -18,11 +18,11 @@ from phantomdb.protocol.answers import MESSAGE_BYTES_MAX
 from phantomdb.protocol.dealer import FAR, Dealer, SealedDealer
 from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import CallTooLarge, ConnectionLost, Unauthorized
-from phantomdb.protocol.sockets import Address, ask_whether_alive, is_far, short, shown
+from phantomdb.protocol.sockets import Address, ask_whether_alive, is_remote, short, shown
 
 BACKLOG_PAUSE_S = 0.01                   # when a Unix socket's backlog is full
 BACKLOG_TRIES = 1000
-# A thread waits in recv() first, which saves a quick call the poll(). This is for how long, as a struct timeval.
+# A thread waits in recv() first, which saves a fast call the poll(). This is for how long, as a struct timeval.
 _FIRST_WAIT = struct.pack("ll", 0, 50_000)
 _NO_WAIT = struct.pack("ll", 0, 1)
 
@@ -59,7 +59,7 @@ class Transport(Line):
         """Raises Unauthorized and WrongServerKey, too."""
         try:
             await self._connect(patience)
-            if self._sealing is None and self.socket.family != socket.AF_UNIX and is_far(self.socket):
+            if self._sealing is None and self.socket.family != socket.AF_UNIX and is_remote(self.socket):
                 raise Unauthorized(FAR)
             self.use(self._driver)
             for data in self.dealer.handshake():

@@ -82,12 +82,12 @@ class Guard:
     def _address(self, scope: Scope, headers: Headers) -> str | None:
         """The client's address. Only the limits of anonymous callers depend on one that another node has noted."""
         address: str | None = (scope.get("client") or [None])[0]
-        home = self._service.home
-        if address is None or self._service.options.anonymous_role is None or home is None or home.member is None:
+        host = self._service.host
+        if address is None or self._service.options.anonymous_role is None or host is None or host.member is None:
             return address
         if not self._secret:
             from phantomdb.server.node.gate import SECRET_FILE, secret_of
-            self._secret = secret_of(home.secrets / SECRET_FILE)
+            self._secret = secret_of(host.secrets / SECRET_FILE)
         noted = headers.get(CLIENT.decode(), "")
         if hmac.compare_digest(noted.encode(), self._signed(noted.partition(" ")[0])):
             return noted.partition(" ")[0]

@@ -38,7 +38,7 @@ from phantomdb.server.service import Service
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
-    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.cluster.database_host import DatabaseHost
 
 
 @runtime_checkable
@@ -56,19 +56,19 @@ OPERATIONS = (*health.OPERATIONS, *sql.OPERATIONS, *pages.OPERATIONS, *catalog.O
 
 def application(database: Database, options: ServerOptions | None = None,
                 listeners: Mapping[str, socket.socket] | None = None, tls: ssl.SSLContext | None = None,
-                home: Home | None = None, admission: Admission | None = None) -> Starlette:
+                host: DatabaseHost | None = None, admission: Admission | None = None) -> Starlette:
     """An ASGI application over an open database. The caller still owns the database, and closes it after the server has
     ended. `listeners` has sockets for the frontends' protocols, by name (wires.py); a frontend without a protocol
-    raises FeatureNotSupported. `home` is given if the server may join a cluster, and `admission`, in place of
+    raises FeatureNotSupported. `host` is given if the server may join a cluster, and `admission`, in place of
     `options`, if it has further ports."""
     argument: object = database
     if isinstance(argument, str | os.PathLike):
         raise TypeError(f"application() takes an open database: phantomdb.open({os.fspath(argument)!r})")
-    service = Service(database, admission or Admission.of_folder(database.path, options or ServerOptions()), home)
+    service = Service(database, admission or Admission.of_folder(database.path, options or ServerOptions()), host)
     backups = None
     if service.options.backup_to is not None:
         from phantomdb.server.backups.schedule import Schedule
-        backups = Schedule(database.store, service.options, home)
+        backups = Schedule(database.store, service.options, host)
 
     @asynccontextmanager
     async def lifespan(_app: Starlette) -> AsyncIterator[None]:
@@ -88,7 +88,7 @@ def application(database: Database, options: ServerOptions | None = None,
     app = Starlette(
         routes=[*routes(with_description(OPERATIONS)), *(route for part in parts for route in part.routes(service))],
         middleware=[*_cross_origin(service.options), Middleware(Guard, service=service),
-                    *([] if home is None else [Middleware(Relay, home=home)])], lifespan=lifespan,
+                    *([] if host is None else [Middleware(Relay, host=host)])], lifespan=lifespan,
         exception_handlers={PhantomError: _refused, HTTPException: _not_routed, ClientDisconnect: _left,
                             Exception: _broken})
     app.state.service, app.state.backups = service, backups

@@ -17,7 +17,7 @@ from phantomdb.server import keys, logs
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.callers import is_loopback, tokens_of
 from phantomdb.server.certificates import renewing, tls_context
-from phantomdb.server.cluster.home import Addresses, Home
+from phantomdb.server.cluster.database_host import Addresses, DatabaseHost
 from phantomdb.server.connections import http_config
 from phantomdb.server.ending import GRACE_S, Ending, Server
 from phantomdb.server.listening import listen, reserve, take_all_files
@@ -72,8 +72,9 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                 peer_port = number + 1 if node_port else stack.enter_context(reserve(host)).getsockname()[1]
             addresses = Addresses(f"{url_host}:{peer_port}", f"{url_host}:{number}", urls["http"], options.zone,
                                   "" if flight is None else flight.url)
-        home = stack.enter_context(Home(directory, database_options or Options(), addresses, keys_file.parent, join,
-                                        certificate, lease_reads=options.lease_reads))
+        database_host = stack.enter_context(DatabaseHost(
+            directory, database_options or Options(), addresses, keys_file.parent, join, certificate,
+            lease_reads=options.lease_reads))
         require_keys(host, keys_file)
         secret = b""
         if node_listener is not None or flight is not None:
@@ -88,11 +89,11 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
             for url in urls.values():
                 started(url)
         ending.is_serving = True
-        home.watch_failure(ending.fail)
+        database_host.watch_failure(ending.fail)
         moves = -1
-        while moves != home.moves:                           # serve again after the database was reopened
-            moves = home.moves
-            with home.serving() as database, ExitStack() as life:
+        while moves != database_host.moves:                  # serve again after the database was reopened
+            moves = database_host.moves
+            with database_host.serving() as database, ExitStack() as life:
                 from phantomdb.server.node.loop import NodeServer
                 from phantomdb.server.node.shared import listening, removed_at_end
                 socket_path = os.path.join(directory, SOCKET_NAME)
@@ -102,20 +103,20 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
                 admission = Admission.of_folder(directory, options)
                 life.callback(admission.close)
                 if listeners:
-                    node = NodeServer(database, listeners, None, secret, home, tls, admission=admission)
-                    if node_port and not home.moves:
-                        home.hold()
+                    node = NodeServer(database, listeners, None, secret, database_host, tls, admission=admission)
+                    if node_port and not database_host.moves:
+                        database_host.hold()
                     node.start()
                     life.callback(node.close)
                 if listeners and listeners[-1] is not node_listener:
                     life.enter_context(removed_at_end(socket_path))
                 if flight is not None:
-                    life.enter_context(flight.serving(database, admission, secret, home))
+                    life.enter_context(flight.serving(database, admission, secret, database_host))
                 # Duplicates, because the application closes its sockets at the end.
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
-                app = application(database, None, copies, tls, home, admission)
+                app = application(database, None, copies, tls, database_host, admission)
                 server = Server(http_config(app, admission, tls), ending)
-                home.stop_with(server.stop, moves)
+                database_host.stop_with(server.stop, moves)
                 try:
                     server.run([life.enter_context(listener.dup())])
                 except KeyboardInterrupt:

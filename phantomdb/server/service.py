@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.authentication import Caller
-    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.cluster.database_host import DatabaseHost
 
 T = TypeVar("T")
 Work = Callable[["Session"], T]
@@ -72,7 +72,7 @@ def _nothing() -> None:
 class Service:
     """The state of one application: `request.app.state.service`. Everything but `work` runs in the event loop."""
 
-    def __init__(self, database: Database, admission: Admission, home: Home | None = None) -> None:
+    def __init__(self, database: Database, admission: Admission, host: DatabaseHost | None = None) -> None:
         self.database, self.admission = database, admission
         self.options, self.limits = admission.options, admission.http
         database.queries.shared(Backends).history.slow_s = self.options.slow_statement_s
@@ -89,7 +89,7 @@ class Service:
         self.flows: set[Flow[Any]] = set()
         self.cursors: dict[str, Any] = {}                    # results read page by page, by token (pages.py)
         self.is_closing = False
-        self.home = home                                     # set if the server may join a cluster
+        self.host = host                                     # set if the server may join a cluster
 
     @property
     def running(self) -> int:
@@ -101,8 +101,8 @@ class Service:
 
     def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> None:
         """Blocks, so call it in a thread. Raises NotLeader if another node has to answer."""
-        if self.home is not None:
-            self.home.require(reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s)
+        if self.host is not None:
+            self.host.require(reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s)
 
     def caller(self, connection: HTTPConnection) -> Caller:
         """The request's caller. Raises Unauthorized, Forbidden, or CorruptionError if the keys cannot be read."""

@@ -37,7 +37,7 @@ async def offered(service: Service, listeners: Mapping[str, socket.socket], tls:
         yield
         return
     from phantomdb.server.node.loop import NodeServer
-    server = NodeServer(service.database, [], home=service.home, tls=tls, admission=service.admission,
+    server = NodeServer(service.database, [], host=service.host, tls=tls, admission=service.admission,
                         plugins={listener: wire_frontend(name) for name, listener in listeners.items()})
     server.start()
     try:

@@ -76,7 +76,7 @@ class LocalGroups:
         with self._mutex:
             tick, index = self.participants[ROOT].reserve_room(NO_BOUND)
             assert index is not None
-            self._control.wait_until_settled(index, round(WAIT_S * 1000))
+            self._control.wait_until_decided(index, round(WAIT_S * 1000))
             oldest = oldest_snapshot(self._root) or self._now or tick
             for store in self.stores.values():
                 keep_versions(store.engine, oldest)

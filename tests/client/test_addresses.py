@@ -67,7 +67,7 @@ class Nodes:
 
 @pytest.fixture
 def nodes(monkeypatch: pytest.MonkeyPatch) -> Iterator[Nodes]:
-    monkeypatch.setattr(client, "GO_ON_TIMEOUT_S", 5)
+    monkeypatch.setattr(client, "RETRY_TIMEOUT_S", 5)
     nodes = Nodes()
     with ExitStack() as stack:
         stack.callback(nodes.database.close)

@@ -40,8 +40,8 @@ from phantomdb.protocol.link import Link
 from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.protocol.transport import Transport, within
 from phantomdb.protocol.values import packed
+from phantomdb.server.node.fast_calls import FastCalls
 from phantomdb.server.node.loop import NodeServer
-from phantomdb.server.node.quick import QuickCalls
 from phantomdb.server.node.session_calls import SessionCalls
 from tests.support.server.served import shared_database
 
@@ -481,7 +481,7 @@ def test_run_repeats_a_conflict_at_its_turn(monkeypatch: pytest.MonkeyPatch) -> 
 
     begun, begin = list[object](), SessionCalls.call_begin
     monkeypatch.setattr(SessionCalls, "call_begin", begin_at_third)
-    monkeypatch.setattr(QuickCalls, "_begin", lambda *_: None)
+    monkeypatch.setattr(FastCalls, "_begin", lambda *_: None)
     with shared_database() as url, phantomdb.connect(url) as db:
         assert db.run(lambda _: 1) == 1
         assert asyncio.run(awaited()) == 2

@@ -312,7 +312,7 @@ def test_a_commit_without_an_answer_is_confirmed_or_lost(db: RemoteDatabase, mon
 
 def test_a_write_to_a_server_that_stays_away_is_commit_unknown(server: Node, db: RemoteDatabase,
                                                                monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(client, "GO_ON_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(client, "RETRY_TIMEOUT_S", 0.1)
     for number, is_sent in enumerate((True, False)):
         losing(db, monkeypatch, is_sent=is_sent, then=server.stop)
         with pytest.raises(CommitUnknown) as unknown:

@@ -143,7 +143,7 @@ def test_a_writing_query_is_commit_unknown_when_the_server_stays_away(served: Se
 
     with phantomdb.connect(relay.url) as db:
         db.sql(ADD)
-        monkeypatch.setattr(connection, "GO_ON_TIMEOUT_S", 0.0)
+        monkeypatch.setattr(connection, "RETRY_TIMEOUT_S", 0.0)
         monkeypatch.setattr(connection.Connection, "open", refuse)
         relay.loses_answer = True
         with pytest.raises(CommitUnknown) as caught:

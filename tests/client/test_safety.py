@@ -53,7 +53,7 @@ class Served:
 
 @pytest.fixture
 def served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Served]:
-    monkeypatch.setattr(gate, "is_far", lambda connection: connection.getsockname()[0] == FAR)
+    monkeypatch.setattr(gate, "is_remote", lambda connection: connection.getsockname()[0] == FAR)
     with ExitStack() as stack:
         database = stack.enter_context(phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none"))
         listeners = [stack.enter_context(socket.create_server((host, 0))) for host in (NEAR, FAR)]
@@ -85,7 +85,7 @@ def test_another_machine_comes_encrypted_and_with_a_key(served: Served) -> None:
 
 def test_a_client_sends_nothing_to_another_machine_that_is_not_encrypted(monkeypatch: pytest.MonkeyPatch) -> None:
     """Whoever answers there: it might pretend to be the server, and ask for the key."""
-    monkeypatch.setattr(transport, "is_far", lambda connection: True)
+    monkeypatch.setattr(transport, "is_remote", lambda connection: True)
     with socket.create_server((NEAR, 0)) as listener:
         with pytest.raises(Unauthorized, match="encrypted"):
             phantomdb.connect(f"phantomdb://KEY@{NEAR}:{listener.getsockname()[1]}")
@@ -165,7 +165,7 @@ from pathlib import Path
 from phantomdb.server import ServerOptions, run
 from phantomdb.server.node import gate
 run.is_loopback = lambda host: host != "127.0.0.2"           # stands for another machine
-gate.is_far = lambda connection: not run.is_loopback(connection.getsockname()[0])
+gate.is_remote = lambda connection: not run.is_loopback(connection.getsockname()[0])
 run.serve(Path(sys.argv[1]), "127.0.0.2", 0, ServerOptions(), node_port=0, started=lambda url: print(url, flush=True))
 """
 
@@ -316,7 +316,7 @@ def test_a_client_that_does_not_read_waits(served: Served) -> None:
 
 
 @pytest.mark.parametrize("is_sealed", [False, True])
-def test_a_client_that_does_not_read_gets_no_quick_answers(served: Served, is_sealed: bool) -> None:
+def test_a_client_that_does_not_read_gets_no_fast_answers(served: Served, is_sealed: bool) -> None:
     """Its calls are a few bytes each, and their answers are large."""
     count, size = 9000, 4000
     with served.connect(served.near) as db:
@@ -418,7 +418,7 @@ def test_a_client_that_sends_too_much_at_once_waits(served: Served) -> None:
         line = Link(served.near)
         line.send([0, "hello", {"version": 1}])
         assert line.answer(0)[1] == "done"
-        line.be_patient()
+        line.clear_timeout()
         *_, peer = served.server._peers.values()
         line.send([1, "sql", "SELECT pg_advisory_lock(1)"])
 

@@ -15,8 +15,8 @@ from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.vector.arrow.results import ReceivedRows
 from phantomdb.protocol import frames
+from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.messagepack import Codec, Extension
-from phantomdb.protocol._ext.quick_answers import QuickAnswers
 from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.protocol.values import codec, packed, unpacked
 
@@ -175,7 +175,7 @@ class Server:
         self.client, self.connection = socket.socketpair()
         self.frames, self.calls = Frames(1 << 20), 0
         self.unsent = bytearray()
-        self.quick = QuickAnswers(self.frames, codec, self.connection.fileno(), threading.Lock(), self.unsent, (),
+        self.quick = FastAnswers(self.frames, codec, self.connection.fileno(), threading.Lock(), self.unsent, (),
                                   self.unsent.extend, SimpleNamespace(generation=0))
         self.quick.learn(3, None, self.read, b"", "SELECT", lambda *_: None)
         self.quick.is_ready = True

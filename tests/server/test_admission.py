@@ -344,11 +344,11 @@ def test_quick_calls_are_counted(serve: Serve) -> None:
     client = server.client(Node)
     for _ in range(5):
         client.call("kv", "get", b"key")
-    assert server.figure("requests_total", protocol="phantomdb", route="quick") == 5
+    assert server.figure("requests_total", protocol="phantomdb", route="fast") == 5
     client.call("kv", "get", b"key")
     client.close()
     until(lambda: not server.figure("clients_connected"))
-    assert server.figure("requests_total", protocol="phantomdb", route="quick") == 6
+    assert server.figure("requests_total", protocol="phantomdb", route="fast") == 6
 
 
 def test_names_that_clients_invent_are_not_in_the_metrics(serve: Serve) -> None:

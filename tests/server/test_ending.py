@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-# Each runs in the server's process; `when_serving` calls a function with the server and its Home.
+# Each runs in the server's process; `when_serving` calls a function with the server and its DatabaseHost.
 PRELUDE = """
 import os, signal, sys, time
 from phantomdb import cli
@@ -18,15 +18,15 @@ from phantomdb.core.database import Database
 from phantomdb.core.errors import DiskFull
 from phantomdb.server import ending, run
 
-homes, enter, main_loop = [], run.Home.__enter__, ending.Server.main_loop
-run.Home.__enter__ = lambda home: homes.append(home) or enter(home)
+hosts, enter, main_loop = [], run.DatabaseHost.__enter__, ending.Server.main_loop
+run.DatabaseHost.__enter__ = lambda host: hosts.append(host) or enter(host)
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 def when_serving(act):
-    ending.Server.main_loop = lambda server: (act(server, homes[0]), main_loop(server))[1]
+    ending.Server.main_loop = lambda server: (act(server, hosts[0]), main_loop(server))[1]
 """
-FAIL = "when_serving(lambda server, home: home.fail(DiskFull('no room')))\n"
+FAIL = "when_serving(lambda server, host: host.fail(DiskFull('no room')))\n"
 
 
 def run(folder: Path, program: str) -> subprocess.CompletedProcess[str]:
@@ -47,7 +47,7 @@ def ends(done: subprocess.CompletedProcess[str]) -> list[dict[str, Any]]:
     (FAIL + "ending.GRACE_S = run.GRACE_S = 2; Database.close = lambda _: time.sleep(600)", "no room", 1),
     ("when_serving(lambda server, _: server.stop())", "without a signal or an error", 1),
     ("when_serving(lambda *_: sys.exit())", "has called exit", 1),
-    ("when_serving(lambda _, home: home.fail(KeyError('a secret')))", "an internal error", 1),
+    ("when_serving(lambda _, host: host.fail(KeyError('a secret')))", "an internal error", 1),
 ], ids=["SIGTERM", "SIGINT", "SIGHUP", "failure", "failure, then SIGTERM", "failure, then stuck", "no reason", "exit",
         "bug"])
 def test_the_log_and_the_exit_status_tell_why_it_ended(tmp_path: Path, program: str, reason: str, status: int) -> None:

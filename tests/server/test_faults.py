@@ -24,7 +24,7 @@ Serve = Callable[..., Server]
 
 @pytest.mark.parametrize(("message", "number"), [
     (msgpack.packb([7, "sql", "SELECT ?", [msgpack.ExtType(2, bytes(8))]]), 7),
-    (msgpack.packb([7, "kv", "get", msgpack.ExtType(99, b"")]), 7),              # begins on the quick path
+    (msgpack.packb([7, "kv", "get", msgpack.ExtType(99, b"")]), 7),              # begins on the fast path
     (msgpack.packb([1 << 40, "sql", "SELECT 1", []])[:-3], 1 << 40),
     (msgpack.packb([7, "sql", "SELECT 1", []]) + b"\0", 7), (b"\x92\x07\xa2\xff\xff", 7),
     (b"\x93\x07\xa2kv" + b"\x91" * 10_000 + b"\0", 7), (msgpack.packb([7]), 7), (msgpack.packb([7, 7]), 7),

@@ -212,7 +212,7 @@ cdef class EngineControl:
             raise_status(status)
         return moment
 
-    def wait_until_settled(self, uint64_t moment, uint64_t timeout_ms):
+    def wait_until_decided(self, uint64_t moment, uint64_t timeout_ms):
         """Waits until every entry up to `moment` is visible or rolled back; False on timeout."""
         cdef Engine engine = self.engine
         cdef uint64_t deadline = monotonic_ns() + timeout_ms * 1000000

@@ -100,11 +100,11 @@ class TypedColumn(Column):
             self.note_nulls(values, data, locate)
         if not len(rest) or not self.counts:
             return
-        trial = Column()
-        is_fitting = trial.fit(rest, data, locate) and trial.plain_type() is not TEXT and not trial.differing
-        if is_fitting and (self.target.kind is not Kind.INT or trial.plain_type() in (INT, BIGINT)):
+        probe = Column()
+        is_fitting = probe.fit(rest, data, locate) and probe.plain_type() is not TEXT and not probe.differing
+        if is_fitting and (self.target.kind is not Kind.INT or probe.plain_type() in (INT, BIGINT)):
             for spelling in self.counts:
-                self.counts[spelling] += len(rest) * (spelling in trial.spellings)
+                self.counts[spelling] += len(rest) * (spelling in probe.spellings)
             return
         self.is_plain = False
         distinct = rest.unique().to_pylist()

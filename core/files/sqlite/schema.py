@@ -29,10 +29,10 @@ from phantomdb.core.values import BIGINT, TEXT, Type
 
 class Keeper:
     """`table` of the database at `path` has been imported as `name`. `tables`: all that are being imported, in order;
-    a foreign key is added once both its tables are there. A trial only collects `statements`."""
+    a foreign key is added once both its tables are there. A dry run only collects `statements`."""
 
-    def __init__(self, sql: Any, path: str, table: str, name: Name, tables: Sequence[str], *, is_trial: bool) -> None:
-        self.sql, self.is_trial = sql, is_trial
+    def __init__(self, sql: Any, path: str, table: str, name: Name, tables: Sequence[str], *, is_dry_run: bool) -> None:
+        self.sql, self.is_dry_run = sql, is_dry_run
         self.path, self.table, self.name, self.tables = path, table, name, tables
         self.statements: list[str] = []
         self.notes: list[str] = []
@@ -65,9 +65,9 @@ class Keeper:
 
     def attempt(self, statement: str) -> QueryError | None:
         """Runs a statement, which may fail without harm to an open transaction."""
-        is_guarded = self.sql.session.in_transaction and not self.is_trial
+        is_guarded = self.sql.session.in_transaction and not self.is_dry_run
         try:
-            if not self.is_trial:
+            if not self.is_dry_run:
                 self.sql.execute(f"SAVEPOINT import; {statement}; RELEASE import" if is_guarded else statement)
         except QueryError as error:
             if is_guarded:

@@ -150,7 +150,7 @@ class ChangeHub:
     def watcher_count(self) -> int:
         return len(self._everybody())
 
-    def settle(self) -> None:
+    def catch_up(self) -> None:
         """Waits until subscribers know of everything committed so far."""
         until_ts = self.tables.store.now()
         with self._notified:
@@ -178,7 +178,7 @@ class ChangeHub:
                     else:
                         self._tell_definitions(now_ts)
                     self._tell_watchers()
-                    self._settled(now_ts if batch is None else batch.timestamp)
+                    self._note_notified(now_ts if batch is None else batch.timestamp)
                     if batch is None:
                         reader.wait()
                 except (SnapshotTooOld, FeedLost):           # behind the retention window, or a huge commit
@@ -200,7 +200,7 @@ class ChangeHub:
                 self._notified.notify_all()
             reader.close()
 
-    def _settled(self, timestamp: int) -> None:
+    def _note_notified(self, timestamp: int) -> None:
         with self._notified:
             self._notified_ts = timestamp
             self._notified.notify_all()
@@ -412,7 +412,7 @@ class ChangeStream(Subscription[RowBatch]):
 
     def __init__(self, hub: ChangeHub, wanted: Collection[int] | None = None, since: int | None = None,
                  timeout_s: float | None = None, *, has_definitions: bool = False) -> None:
-        super().__init__(hub.settle, timeout_s)
+        super().__init__(hub.catch_up, timeout_s)
         self._hub = hub
         self._has_definitions = has_definitions
         self._wanted = None if wanted is None else frozenset(wanted)

@@ -89,7 +89,7 @@ class LiveQuery(Subscription[LiveUpdate]):
 
     def __init__(self, session: Session, bind: Callable[[], BoundQuery],
                  mismatches: Counter[tuple[str, ...]] | None = None, *, has_steps: bool = True) -> None:
-        super().__init__(session.engine.live.settle)
+        super().__init__(session.engine.live.catch_up)
         self._rows: Rows | None = None                       # the rows that it received last
         result = LiveResult(session, bind, mismatches, has_steps)            # raises the query's errors at once
         with _mutex:

@@ -284,11 +284,11 @@ def _dependency(scan: plan.Scan, conditions: list[plan.Expression], constants: d
              if columns_of(condition) <= stored.keys() and _is_computable(condition)
              and _equality(condition, set(stored), constants) is None]
 
-    def settled(part: Any, _: bool) -> plan.Expression | None:
+    def as_stored(part: Any, _: bool) -> plan.Expression | None:
         if isinstance(part, plan.Column):
             return plan.Column(part.type, stored[part.id], part.name)
         return plan.Literal(part.type, parameters[part.index]) if isinstance(part, plan.Parameter) else None
 
     columns = tuple(sorted(values))
     return Dependency(scan.table, columns, tuple([values[number] for number in columns]),
-                      substitute(conjunction(tests), settled))
+                      substitute(conjunction(tests), as_stored))

@@ -46,9 +46,9 @@ PREPARED: Final = b"p"
 OUTCOMES: Final = b"x"
 LATE_SLOT: Final = 1                 # core/_ext/storage/late.pxd
 PAGE_BYTES = 1 << 20
-QUICK_ROWS = 256                     # a page of more, or a request of more bytes than the next, needs `may_block`
-QUICK_BYTES = 32 << 10
-QUICK_REQUESTS = 16
+FAST_ROWS = 256                      # a page of more, or a request of more bytes than the next, needs `may_block`
+FAST_BYTES = 32 << 10
+FAST_REQUESTS = 16
 MANY_BYTES = 2 << 20
 _HEADER = struct.Struct("<Qb")       # of a prepared transaction: stamp, anchor; then the gates that it has closed
 _END_OF_LATE = encode_range(b"\xff", b"", LATE_SLOT)
@@ -102,7 +102,7 @@ class Participant:
             raise TreesMoved
 
     def _part(self, data: bytes, may_block: bool) -> Part:
-        if len(data) > QUICK_BYTES and not may_block:
+        if len(data) > FAST_BYTES and not may_block:
             raise WouldBlock
         part = decode_part(data)
         self._require_trees(part.trees)
@@ -124,7 +124,7 @@ class Participant:
     def _read(self, kind: int, trees: int, snapshot: int, number: int, batch: bytes, may_block: bool) -> bytes:
         leading = self._leading
         if kind == Read.KEYS:
-            if len(batch) > QUICK_BYTES and not may_block:
+            if len(batch) > FAST_BYTES and not may_block:
                 raise WouldBlock
             leading.close_past(batch, snapshot)
             return leading.get(batch, snapshot, may_block)
@@ -139,7 +139,7 @@ class Participant:
             return b"\1" * self._has_changed(batch, start, stop, snapshot, number)
         if kind == Read.CHANGES:
             return self._changes_between(batch, start[0], number, snapshot, may_block)
-        if number > QUICK_ROWS and not may_block:
+        if number > FAST_ROWS and not may_block:
             raise WouldBlock
         leading.close_past(batch, snapshot)
         return encode_page(*leading.page(start, stop, kind == Read.PAGE_BACKWARDS, snapshot, trees, number, PAGE_BYTES))
@@ -153,7 +153,7 @@ class Participant:
         return value
 
     def _read_many(self, requests: list[bytes], may_block: bool) -> bytes:
-        if len(requests) > QUICK_REQUESTS and not may_block:
+        if len(requests) > FAST_REQUESTS and not may_block:
             raise WouldBlock
         answers, size = [], 0
         for request in requests:

@@ -77,7 +77,7 @@ class StageRows(Struct, frozen=True):
             node = plan.Limit(node, count, plan.Literal(BIGINT, self.offset))
         return node
 
-    def settled(self) -> StageRows:
+    def apply_limits(self) -> StageRows:
         """For a further stage: applies the limits first."""
         if self.count is None and not self.offset:
             return self
@@ -128,7 +128,7 @@ class Stages:
             return replace(rows, document=_CHANGES[name](self, rows, argument), kept=(*rows.kept, stage))
         if name not in _STAGES:
             raise NotPlanned
-        return _STAGES[name](self, rows.settled(), argument)
+        return _STAGES[name](self, rows.apply_limits(), argument)
 
     def expressions(self, rows: StageRows) -> Expressions:
         return Expressions(self.semantics, rows.document)

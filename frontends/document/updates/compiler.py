@@ -80,8 +80,8 @@ def compile_update(update: Specification, array_filters: Sequence[Mapping[str, A
     if not isinstance(update, Mapping):
         raise TypeError(f"update must be an instance of dict or list, not {type(update).__name__}")
     first = next(iter(update), "")
-    if not array_filters and (quick := quick_update(update)) is not None:
-        return quick
+    if not array_filters and (fast := fast_update(update)) is not None:
+        return fast
     if first.startswith("$"):
         return OperatorUpdate(update, array_filters or ())
     if array_filters:
@@ -132,26 +132,26 @@ class PipelineUpdate(Update):
 
 # -------------------------------------------------------------------- one field
 
-_QUICK = {"$set": (str, int, float, bool), "$inc": (int, float)}
+_FAST = {"$set": (str, int, float, bool), "$inc": (int, float)}
 
 
-def quick_update(update: Any) -> QuickUpdate | None:
+def fast_update(update: Any) -> FastUpdate | None:
     """None: it is another kind of update."""
     if type(update) is not dict or len(update) != 1:
         return None
     (operator, fields), = update.items()
-    if operator not in _QUICK or type(fields) is not dict or len(fields) != 1:
+    if operator not in _FAST or type(fields) is not dict or len(fields) != 1:
         return None
     (path, value), = fields.items()
-    if type(value) not in _QUICK[operator] or type(path) is not str or "$" in path:
+    if type(value) not in _FAST[operator] or type(path) is not str or "$" in path:
         return None
     steps = path.split(".")
     if "" in steps or steps[0] == "_id" or any(step.isdigit() for step in steps):
         return None
-    return QuickUpdate(update, operator == "$inc", steps, value)
+    return FastUpdate(update, operator == "$inc", steps, value)
 
 
-class QuickUpdate(Update):
+class FastUpdate(Update):
     """$set or $inc of one field with a plain value, in an object. OperatorUpdate does all else."""
 
     def __init__(self, update: Mapping[str, Any], is_sum: bool, steps: list[str], value: Any) -> None:

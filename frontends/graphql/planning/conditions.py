@@ -73,7 +73,7 @@ def _in(builder: Builder, value: Expression, items: Expression) -> Expression:
 
 
 def _ends_with(builder: Builder, value: Expression, part: Expression) -> Expression:
-    part = builder.settle(part)
+    part = builder.resolve_type(part)
     return builder.compare("=", builder.call("right", [value, builder.call("length", [part])]), part)
 
 

@@ -72,7 +72,7 @@ class BaseQueryBinder(ABC):
 
     def statement(self, node: Node) -> plan.Query | plan.Change:
         """A whole query, or a change of rows."""
-        return self.settled(self.bind(node, may_lock=True)) if "SelectStmt" in node else self.change(node)
+        return self.resolve_types(self.bind(node, may_lock=True)) if "SelectStmt" in node else self.change(node)
 
     def subquery(self, node: Node, binder: BaseExpressionBinder) -> plan.Query:
         """A query inside an expression; it may name columns of the scope that the expression stands in."""
@@ -106,11 +106,11 @@ class BaseQueryBinder(ABC):
                 changed = True
         return (plan.Project(query.plan, tuple(items)) if changed else query.plan), tuple(columns)
 
-    def settled(self, query: plan.Query) -> plan.Query:
+    def resolve_types(self, query: plan.Query) -> plan.Query:
         """Quoted literals among the outputs become text."""
         if not any(column.id in self.untyped for column in query.columns):
             return query
-        types = [self.builder.settle(self.untyped.get(column.id, column)).type for column in query.columns]
+        types = [self.builder.resolve_type(self.untyped.get(column.id, column)).type for column in query.columns]
         kept = [lock.key for lock in query.locks.rows] if query.locks is not None else []
         node, columns = self.converted(query, types, kept)
         return replace(query, plan=node, columns=columns)
@@ -132,8 +132,8 @@ class BaseExpressionBinder(ABC):
     def within(self, clause: Clause) -> Self:
         return self.__class__(self.queries, self.scope, clause, self.windows)
 
-    def settled(self, node: Node) -> plan.Expression:
-        return self.builder.settle(self.bind(node))
+    def bind_typed(self, node: Node) -> plan.Expression:
+        return self.builder.resolve_type(self.bind(node))
 
     def condition(self, node: Node, where: str = "") -> plan.Expression:
         """`where`: the word that takes it, if not the clause."""
@@ -149,7 +149,7 @@ class BaseExpressionBinder(ABC):
         """An item of ORDER BY; `expression`: its value, if that is bound already."""
         body = node["SortBy"]
         if expression is None:
-            expression = self.settled(body["node"])
+            expression = self.bind_typed(body["node"])
         is_descending = body["sortby_dir"] == "SORTBY_DESC"
         if body["sortby_dir"] == "SORTBY_USING":
             operator = names_of(body["useOp"])[-1]

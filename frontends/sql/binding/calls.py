@@ -145,7 +145,7 @@ def _aggregate(binder: BaseExpressionBinder, name: str, arguments: list[Node], b
     if body.get("agg_within_group"):                         # its sort keys are arguments
         values += [key.expression for key in keys]
     if body.get("agg_distinct") and not keys and name in _IN_ORDER:
-        keys = [plan.SortKey(binder.builder.settle(values[0]))]
+        keys = [plan.SortKey(binder.builder.resolve_type(values[0]))]
     is_by_text = body.get("agg_distinct")                    # it can sort only by its values: see _in_order()
     return binder.builder.aggregate(name, values, is_distinct=body.get("agg_distinct", False),
                                     order_by=keys if is_by_text else binder.builder.ordered(keys), condition=condition,

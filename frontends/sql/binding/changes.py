@@ -284,7 +284,7 @@ class ChangeBinder:
         """A column, or an expression as indexes keep it."""
         if "name" in body:
             return self._column(table, body).id
-        bound = ExpressionBinder(self.queries, Columns.of(table).scope, INDEX).settled(body["expr"])
+        bound = ExpressionBinder(self.queries, Columns.of(table).scope, INDEX).bind_typed(body["expr"])
         bound = inlined(self.queries, bound)
         return bound.id if isinstance(bound, plan.Column) else bound
 
@@ -384,7 +384,7 @@ class ChangeBinder:
         binder = ExpressionBinder(self.queries, Scope([*stored.scope.relations, *others]), c.RETURNING)
         pairs = [pair for target in body["returningList"] for pair in select_item(target, binder)]
         items = [plan.Item(self.builder.column(value.type, name), value)
-                 for name, value in ((name, self.builder.settle(value)) for name, value in pairs)]
+                 for name, value in ((name, self.builder.resolve_type(value)) for name, value in pairs)]
         return plan.Returning(tuple(name for name, _ in pairs), tuple(items), columns)
 
     # ---------------------------------------------------------------- MERGE

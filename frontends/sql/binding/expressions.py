@@ -163,7 +163,7 @@ class ExpressionBinder(BaseExpressionBinder):
         word = "any" if body["kind"] == "AEXPR_OP_ANY" else "all"
         value, items = self.bind(body["lexpr"]), self.bind(body["rexpr"])
         if is_untyped(items):
-            items = self.builder.cast(items, array(self.builder.settle(value).type))
+            items = self.builder.cast(items, array(self.builder.resolve_type(value).type))
         if (items.type.element or items.type).element is not None and value.type.element is None and not (
                 isinstance(value, plan.Literal) and str(value.value).startswith("{")):
             items = self.builder.call("all elements", [items])
@@ -179,7 +179,7 @@ class ExpressionBinder(BaseExpressionBinder):
 
     def _null_test(self, body: Node) -> plan.Expression:
         is_negated = body["nulltesttype"] == "IS_NOT_NULL"
-        value = self.settled(body["arg"])
+        value = self.bind_typed(body["arg"])
         if value.type.composite is not None:
             return self.rows.test(self.builder.parts(value).fields, is_negated)
         return plan.Call(BOOL, "is not null" if is_negated else "is null", (value,))
@@ -425,7 +425,7 @@ class ExpressionBinder(BaseExpressionBinder):
         if len(bound.columns) != 1:
             raise SyntaxFailure("subquery must return only one column")
         if kind == "ARRAY_SUBLINK":
-            bound = self.queries.settled(bound)
+            bound = self.queries.resolve_types(bound)
             return plan.Subquery(array(bound.columns[0].type), plan.SubqueryKind.ARRAY, bound.plan, bound.columns)
         return plan.Subquery(bound.columns[0].type, plan.SubqueryKind.SCALAR, bound.plan, bound.columns)
 

@@ -160,7 +160,7 @@ class FromBinder:
                 outer = Scope(before.relations, self.outer, before.columns)
                 outer.clause = c.FROM
             query = self.queries.bind(body["subquery"], outer)
-            query = self.queries.settled(query)
+            query = self.queries.resolve_types(query)
             item = FromItem(query.plan, Scope([Relation("", list(zip(query.names, query.columns, strict=True)))],
                                               self.outer))
             return self._rename(item, body.get("alias"))
@@ -329,7 +329,7 @@ class FromBinder:
         elif kind is None and is_call:
             raise UndefinedFunction(f"function {name} does not exist", position=location_of(call))
         elif kind is FunctionKind.SCALAR and not body.get("ordinality"):         # a table of one row
-            value = binder.settled(call)
+            value = binder.bind_typed(call)
             columns, shown = [self.builder.column(value.type, name)], [alias]
             row = plan.Project(plan.Values((), ((),)), (plan.Item(columns[0], value),))
             return self._rename(FromItem(row, Scope([Relation(alias, [(alias, columns[0])])], self.outer)),

@@ -84,8 +84,8 @@ class Grouping:
     def _constant_key(self, value: Any) -> Any:
         """A constant that is a key is NULL in the sets that leave the key out; elsewhere a constant is just itself."""
         if isinstance(value, plan.Literal):
-            settled = self.builder.settle(value)
-            return next((item.column for item in self.keys if item.expression == settled), value)
+            typed = self.builder.resolve_type(value)
+            return next((item.column for item in self.keys if item.expression == typed), value)
         return value
 
     # ---------------------------------------------------------------- the clause
@@ -138,7 +138,7 @@ class Grouping:
 
     def _key(self, node: Node) -> int:
         """The index of a key, which is added if it is new."""
-        expression = self.builder.settle(self._meaning(node))
+        expression = self.builder.resolve_type(self._meaning(node))
         for index, item in enumerate(self.keys):
             if _is_same(item.expression, expression):
                 return index

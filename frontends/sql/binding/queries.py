@@ -115,7 +115,7 @@ class QueryBinder(BaseQueryBinder):
         position = item.get("location")
         if any(name in body for name in _MODIFIERS):
             raise FeatureNotSupported("ORDER BY, LIMIT and OFFSET in a recursive query", position=position)
-        first = self.settled(self._query(body["larg"], outer))
+        first = self.resolve_types(self._query(body["larg"], outer))
         if any(_has_digits(column.type) for column in first.columns):        # later rows may have more
             items = [plan.Item(self.builder.column(NUMERIC, column.name), plan.Cast(NUMERIC, column))
                      if _has_digits(column.type) else plan.Item(column, column) for column in first.columns]
@@ -124,7 +124,7 @@ class QueryBinder(BaseQueryBinder):
         shown = self._named_columns(names, first.names, position)
         self.common.append({name: (number, shown, tuple(column.type for column in first.columns))})
         try:
-            step = self.settled(self._query(body["rarg"], outer))
+            step = self.resolve_types(self._query(body["rarg"], outer))
         finally:
             self.common.pop()
         if len(step.columns) != len(first.columns):
@@ -214,8 +214,9 @@ class QueryBinder(BaseQueryBinder):
             having = ExpressionBinder(self, source.scope, c.HAVING, windows).condition(body["havingClause"])
         order = self._order(body.get("sortClause", ()), binder, items)
         distinct = body.get("distinctClause")
-        distinct_on = [self.builder.settle(value) if (value := referenced_item(node, items, "DISTINCT ON")) is not None
-                       else binder.settled(node) for node in distinct or () if node]
+        distinct_on = [self.builder.resolve_type(value)
+                       if (value := referenced_item(node, items, "DISTINCT ON")) is not None
+                       else binder.bind_typed(node) for node in distinct or () if node]
         grouping = Grouping(self, source, body.get("groupClause", []), bool(body.get("groupDistinct")), items, having)
         values = [value for _, value in items]
         ungrouped = tree
@@ -241,7 +242,7 @@ class QueryBinder(BaseQueryBinder):
         keys = []
         for node in nodes:
             value = referenced_item(node["SortBy"]["node"], items, "ORDER BY")
-            keys.append(binder.sort_key(node, None if value is None else self.builder.settle(value)))
+            keys.append(binder.sort_key(node, None if value is None else self.builder.resolve_type(value)))
         return keys
 
     def _finish(self, tree: plan.Node, names: Sequence[str], values: Sequence[plan.Expression],
@@ -252,12 +253,12 @@ class QueryBinder(BaseQueryBinder):
         columns: list[plan.Column] = []
         by_expression: dict[plan.Expression, plan.Column] = {}
         for name, value in zip(names, values, strict=True):
-            column = self.builder.column(self.builder.settle(value).type, name)
+            column = self.builder.column(self.builder.resolve_type(value).type, name)
             if is_untyped(value) and isinstance(value, (plan.Literal, plan.Parameter)):
                 self.untyped[column.id] = value
-            items.append(plan.Item(column, self.builder.settle(value)))
+            items.append(plan.Item(column, self.builder.resolve_type(value)))
             columns.append(column)
-            by_expression.setdefault(self.builder.settle(value), column)
+            by_expression.setdefault(self.builder.resolve_type(value), column)
         hidden = [plan.Item(column, column) for column in kept]
 
         def column_of(expression: plan.Expression, clause: str) -> plan.Expression:

@@ -155,7 +155,7 @@ class RowBinder:
         """ROW(a, b), whose fields are f1, f2, ..."""
         values = self._parts(nodes)
         return self.builder.row(record([f"f{number}" for number in range(1, len(values) + 1)],
-                                       [self.builder.settle(value).type for value in values]), values)
+                                       [self.builder.resolve_type(value).type for value in values]), values)
 
     def as_type(self, row: plan.Expression, type_: Type, position: int | None) -> plan.Expression:
         """ROW(a, b)::type. May raise CannotCoerce."""
@@ -172,7 +172,7 @@ class RowBinder:
         numbers of its own."""
         scalars: list[plan.Expression] = []
         for index in range(count):
-            bound = self.binder.queries.settled(self.binder.queries.subquery(query, self.binder))
+            bound = self.binder.queries.resolve_types(self.binder.queries.subquery(query, self.binder))
             if len(bound.columns) != count:
                 raise SyntaxFailure(f"subquery has too {'many' if len(bound.columns) > count else 'few'} columns",
                                     position=location_of(query))
@@ -233,7 +233,7 @@ class RowBinder:
     def test(self, values: Sequence[plan.Expression], is_negated: bool) -> plan.Expression:
         """IS NULL: all are; IS NOT NULL: none is."""
         name = "is not null" if is_negated else "is null"
-        tests = tuple(plan.Call(BOOL, name, (self.builder.settle(value),)) for value in values)
+        tests = tuple(plan.Call(BOOL, name, (self.builder.resolve_type(value),)) for value in values)
         return plan.Call(BOOL, "and", tests) if tests else plan.TRUE
 
     def differ(self, left: plan.Expression, right: plan.Expression) -> plan.Expression:
@@ -257,7 +257,7 @@ class RowBinder:
     def _object(self, named: Sequence[tuple[str, plan.Expression]]) -> plan.Expression:
         arguments: list[plan.Expression] = []
         for name, value in named:
-            arguments += [plan.Literal(TEXT, name), self.builder.settle(value)]
+            arguments += [plan.Literal(TEXT, name), self.builder.resolve_type(value)]
         return self.builder.call("jsonb_build_object", arguments)
 
     def aggregated(self, name: str, node: Node, is_distinct: bool) -> plan.Expression:
@@ -267,7 +267,7 @@ class RowBinder:
             return self.binder.bind(node) if row is None else row
         if name == "count":
             if (parts := parts_of(node)) is not None:        # a row is never NULL, and equal if its parts are
-                return self.builder.call("jsonb_build_array", [self.builder.settle(value)
+                return self.builder.call("jsonb_build_array", [self.builder.resolve_type(value)
                                                                for value in self._parts(parts)])
             relation = self.whole(node)
             if relation is not None and not is_distinct:

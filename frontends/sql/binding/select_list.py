@@ -23,7 +23,7 @@ def select_item(target: Node, binder: BaseExpressionBinder) -> NamedColumns:
         return columns
     fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else ()
     if (row := RowBinder(binder).starred(node)) is not None and row.type.composite is not None:
-        return [(name, binder.builder.settle(field))
+        return [(name, binder.builder.resolve_type(field))
                 for name, field in zip(row.type.composite.names, binder.builder.parts(row).fields, strict=True)]
     if not fields or "A_Star" not in fields[-1]:
         return [(body["name"] if "name" in body else output_name(node), binder.bind(node))]

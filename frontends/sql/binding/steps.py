@@ -19,7 +19,7 @@ def step_table(queries: BaseQueryBinder, node: Node) -> CommonTable:
     statement: plan.Query | plan.Change
     names, columns = tuple[str, ...](), tuple[plan.Column, ...]()
     if "SelectStmt" in node:
-        statement = queries.settled(queries.bind(node, may_lock=True))
+        statement = queries.resolve_types(queries.bind(node, may_lock=True))
         names, columns = statement.names, statement.columns
     else:
         statement = queries.change(node)
@@ -35,7 +35,7 @@ def step_value(queries: BaseQueryBinder, node: Node, *, is_array: bool) -> plan.
     """Adds a step in an expression. Its value, or the array of its values, becomes one more parameter of the
     statement."""
     _require_allowed(queries, node)
-    query = queries.settled(queries.bind(node, may_lock=True))
+    query = queries.resolve_types(queries.bind(node, may_lock=True))
     if len(query.columns) != 1:
         raise SyntaxFailure("subquery must return only one column", position=location_of(node))
     type_, types = query.columns[0].type, queries.builder.parameter_types

@@ -40,7 +40,7 @@ def bind_over(binder: BaseExpressionBinder, call: plan.AggregateCall, window: No
     inner = binder.within(c.WINDOW)
     keys = binder.builder.ordered([inner.sort_key(item) for item in order])
     frame = _frame(inner, window, keys) if window["frameOptions"] & _IS_SPELLED_OUT else None
-    return plan.WindowCall(call.type, call, tuple(inner.settled(item) for item in partition), keys, frame)
+    return plan.WindowCall(call.type, call, tuple(inner.bind_typed(item) for item in partition), keys, frame)
 
 
 def _window(binder: BaseExpressionBinder, name: str, user: Node) -> Node:

@@ -100,13 +100,13 @@ def condition(queries: BaseQueryBinder, written: Written, columns: Columns, clau
 
 def indexed(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
     """An expression of an index. May raise FeatureNotSupported or InvalidDefinition."""
-    bound = queries.builder.settle(_bound(queries, written, columns, INDEX))
+    bound = queries.builder.resolve_type(_bound(queries, written, columns, INDEX))
     return _stored(queries, bound, written, INDEX)
 
 
 def converted(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
     """USING of ALTER COLUMN TYPE. FeatureNotSupported, and all that binding raises."""
-    bound = queries.builder.settle(_bound(queries, written, columns, USING))
+    bound = queries.builder.resolve_type(_bound(queries, written, columns, USING))
     return _stored(queries, bound, written, USING)
 
 

@@ -290,7 +290,7 @@ def bind_create_as(work: Work, node: Node) -> None:
     if (target := free_name(work, into["rel"], node)) is None:
         return
     schema, name = target
-    query = work.queries.settled(work.queries.bind(query_node))
+    query = work.queries.resolve_types(work.queries.bind(query_node))
     names = names_of(into.get("colNames", []))
     if len(names) > len(query.names):
         raise InvalidColumnReference("too many column names were specified", position=location_of(query_node))

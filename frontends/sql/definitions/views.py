@@ -118,7 +118,7 @@ def view_definition(queries: BaseQueryBinder, name: str, columns: list[str], nod
     names = queries.names
     used, names.used, names.keeps_views = names.used, set(), is_invoker
     try:
-        query = queries.settled(queries.bind(node))
+        query = queries.resolve_types(queries.bind(node))
         views = tuple(number for number in sorted(names.used) if isinstance(names.catalog.get(number), View))
     finally:
         names.used |= used

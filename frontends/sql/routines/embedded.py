@@ -292,7 +292,7 @@ class EmbeddedExpression(EmbeddedStatement):
         planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
 
     def _query(self, queries: BaseQueryBinder) -> plan.Query:
-        return queries.settled(queries.bind(self.statement.node, may_lock=True))
+        return queries.resolve_types(queries.bind(self.statement.node, may_lock=True))
 
 
 def _is_current(running: context.StatementContext, frame: Frame) -> bool:

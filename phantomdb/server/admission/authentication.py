@@ -72,11 +72,11 @@ class Authenticator:
         with self._mutex:
             return self._keys is not None and self._keys.are_required and self._keys.is_empty
 
-    def local_or_by_key(self, text: str, *, is_far: bool) -> Caller:
+    def local_or_by_key(self, text: str, *, is_remote: bool) -> Caller:
         """The caller of a connection. A server without keys ignores `text`. May block; raises as by_key()."""
         if self.requires_key:
             return self.by_key(text)
-        if is_far:
+        if is_remote:
             raise Unauthorized("this server only serves programs on its own machine" if self._keys is None else None)
         return LOCAL
 

@@ -42,7 +42,7 @@ class Origin(NamedTuple):
 
     address: str | None = None           # None: by the folder's socket
     is_trusted: bool = False             # the operating system has identified the folder's owner, who needs no key
-    is_far: bool = False                 # from another machine
+    is_remote: bool = False              # from another machine
 
 
 class Kind(Enum):
@@ -83,7 +83,7 @@ class Client:
         """The caller with this key, without a login. Raises Unauthorized or Overloaded."""
         if self.origin.is_trusted:
             return LOCAL
-        return self._admission.keys.local_or_by_key(key or "", is_far=self.origin.is_far)
+        return self._admission.keys.local_or_by_key(key or "", is_remote=self.origin.is_remote)
 
     def log_in(self, key: str | Exchange | None, *, is_key_meant: bool = False) -> Caller:
         """Raises Unauthorized, and Overloaded if there are too many connections. A server without keys ignores the key,
@@ -196,10 +196,10 @@ class Client:
         if log.isEnabledFor(level):
             self._log(level, "request", route=route, status=status, time_ms=round(duration_s * 1000, 3))
 
-    def note_quick(self, count: int) -> None:
+    def note_fast_calls(self, count: int) -> None:
         """Counts requests that were answered without a thread. Any thread may call this."""
         self._requests += count
-        self._admission.counters.add((self.protocol, "quick", "", OK), count)
+        self._admission.counters.add((self.protocol, "fast", "", OK), count)
 
     # ---------------------------------------------------------------- transactions
 

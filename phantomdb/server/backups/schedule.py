@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from phantomdb.core.storage.store import LocalStore
-    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.options import ServerOptions
 
 LOOK_S = 1.0                             # between checks whether this node leads
@@ -66,8 +66,8 @@ class _Patient:
 class Schedule:
     """Runs from start() to close(). Any thread may read its public attributes; it is a collector of Prometheus."""
 
-    def __init__(self, store: LocalStore, options: ServerOptions, home: Home | None) -> None:
-        self._store, self.options, self._home = store, options, home
+    def __init__(self, store: LocalStore, options: ServerOptions, host: DatabaseHost | None) -> None:
+        self._store, self.options, self._host = store, options, host
         self.place = _Patient(place_at(options.backup_to or ""), self._again)
         self.error: str | None = None                        # of the last attempt
         self.is_base_wanted = self.is_base_running = False
@@ -97,7 +97,7 @@ class Schedule:
 
     @property
     def is_in_charge(self) -> bool:
-        member = None if self._home is None else self._home.member
+        member = None if self._host is None else self._host.member
         return member is None or (member.term.leads and member.is_sound)
 
     def contents(self) -> Contents:
@@ -149,8 +149,8 @@ class Schedule:
 
     def _turn(self) -> None:
         if self._writer is None:
-            if self._home is not None:
-                self._home.require()                         # a new leader may not have applied all commits yet
+            if self._host is not None:
+                self._host.require()                         # a new leader may not have applied all commits yet
             self._writer = self._last = Writer(self._store, self.place)
         writer, options = self._writer, self.options
         try:

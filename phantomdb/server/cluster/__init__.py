@@ -1,6 +1,6 @@
 """A server as one of several that hold the same database: docs/cluster.md.
 
-    home.py          opens the server's database, standalone or as a node
+    database_host.py opens the server's database, standalone or as a node
     served.py        closes and reopens it while the server runs
     outdated.py      stops a server whose folder lacks what its cluster has
     member.py        its consensus, who may read and write here, and the questions of nodes and administrators

@@ -391,11 +391,12 @@ class Member:
         """Hand over if this node leads and another is in better condition. Raises ChangeRefused."""
         leading = self.node.raft.leading
         if leading is not None and not leading.transferee:
-            heir, reason = self.gossip.conditions.better(
+            transferee, reason = self.gossip.conditions.better(
                 [replica for replica in self.node.raft.members.voters if replica != self.replica])
-            if heir:
-                log.warning("cluster", extra={"facts": {"node": self.replica, "lets_lead": heir, "reason": reason}})
-                self.node.call(lambda raft, now: raft.transfer(heir, now))
+            if transferee:
+                log.warning("cluster", extra={"facts": {"node": self.replica, "lets_lead": transferee,
+                                                        "reason": reason}})
+                self.node.call(lambda raft, now: raft.transfer(transferee, now))
 
     def _join_again(self) -> None:
         """Repeat the request to join: the process may have ended before it was answered."""

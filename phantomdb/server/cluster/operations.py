@@ -26,13 +26,13 @@ class NewLeader(msgspec.Struct):
 
 async def _ask(call: Call[Any], least: Role, what: str, *arguments: Any) -> Any:
     """Raises InsufficientPrivilege, NotLeader or InvalidArgument."""
-    caller, home = call.service.caller(call.request), call.service.home
+    caller, host = call.service.caller(call.request), call.service.host
     require(caller.role, least, "ask nodes")
-    if home is None or home.member is None:
+    if host is None or host.member is None:
         if what != "status":
             raise InvalidArgument("this server stands alone: there is no other node")
         return Status(None, 0, None, None, 1, [])
-    return await asyncio.to_thread(home.asked, what, list(arguments))
+    return await asyncio.to_thread(host.asked, what, list(arguments))
 
 
 async def status(call: Call[None]) -> Response:

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
     from phantomdb.core.storage.term import Term
-    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.cluster.member import Member
 
 OWN = frozenset(("/", "/graphiql", "/openapi.json", "/health", "/ready", "/metrics", "/backup"))
@@ -71,8 +71,8 @@ class NotMe(failures.RequestError):
 
 
 class Relay:
-    def __init__(self, app: ASGIApp, home: Home) -> None:
-        self._app, self._home = app, home
+    def __init__(self, app: ASGIApp, host: DatabaseHost) -> None:
+        self._app, self._host = app, host
         self._pool: httpcore.AsyncConnectionPool | None = None
         self._tls: ssl.SSLContext | None = None
         self._succession = Succession()
@@ -89,7 +89,7 @@ class Relay:
             return
         MAX_STALENESS_S.set(None)                            # a request may inherit the context of the one before it
         TERM.set(None)
-        member, path = self._home.member, scope["path"]
+        member, path = self._host.member, scope["path"]
         if member is None or path in OWN or path.startswith("/console/"):
             await self._app(scope, receive, send)
             return
@@ -173,7 +173,7 @@ class Relay:
         if self._tls is None:
             self._tls = ssl.create_default_context()
             self._tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        if (certificate := self._home.certificate) is not None:
+        if (certificate := self._host.certificate) is not None:
             with suppress(OSError):                          # the file is being written
                 if (changed_ns := certificate.stat().st_mtime_ns) != self._trusted_ns:
                     self._tls.load_verify_locations(certificate)

@@ -38,7 +38,7 @@ def advice_for_damage() -> Iterator[None]:
 
 
 class ServedDatabase:
-    """The subclass Home opens `database` for the first time. `secrets` is the folder of the key files."""
+    """The subclass DatabaseHost opens `database` for the first time. `secrets` is the folder of the key files."""
 
     database: Database
 

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.admission import Admission
-    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.cluster.database_host import DatabaseHost
 
 T = TypeVar("T")
 PROTOCOL = "flight"
@@ -45,8 +45,8 @@ log = logging.getLogger("phantomdb.server")
 class Service:
     """What the calls to one open database share."""
 
-    def __init__(self, database: Database, admission: Admission, secret: bytes, home: Home | None) -> None:
-        self.database, self.admission, self.home, self.seal = database, admission, home, Seal(secret)
+    def __init__(self, database: Database, admission: Admission, secret: bytes, host: DatabaseHost | None) -> None:
+        self.database, self.admission, self.host, self.seal = database, admission, host, Seal(secret)
         self.options, self.limits = admission.options, admission.programs
         self._pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-flight")
         self.transactions = Transactions(Leases(admission.watchdog, self._release), self.options)
@@ -128,7 +128,7 @@ class Call:
         self.term: Term | None = None                        # in which it runs, on a node of a cluster
         address = peer.partition(":")[2].rpartition(":")[0].replace("%5B", "").replace("%5D", "").strip("[]")
         self.client = Client(service.admission, service.limits, PROTOCOL,
-                             Origin(address, is_far=not is_loopback(address)), self.cancellation.cancel,
+                             Origin(address, is_remote=not is_loopback(address)), self.cancellation.cancel,
                              is_one_request=True)
         service.enter(self)
         try:
@@ -182,8 +182,8 @@ class Call:
         """Runs `work` in the pool, as the request of this call."""
         def admitted() -> T:
             self.cancellation.check()
-            if self.service.home is not None:
-                self.term = self.service.home.require()
+            if self.service.host is not None:
+                self.term = self.service.host.require()
             return work()
 
         def run() -> T:

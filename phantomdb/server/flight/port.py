@@ -36,7 +36,7 @@ from phantomdb.server.listening import listen
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.server.admission.admission import Admission
-    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.cluster.database_host import DatabaseHost
 
 Context = Any                            # flight.ServerCallContext, which is valid until its call has ended
 OPENING_S = 30.0                         # how long a call waits for the database to be opened
@@ -110,10 +110,10 @@ class FlightPort(flight.FlightServerBase):                   # type: ignore[misc
         self.url = f"{scheme}://{_bracketed(host)}:{self.port}"
 
     @contextmanager
-    def serving(self, database: Database, admission: Admission, secret: bytes, home: Home | None = None
+    def serving(self, database: Database, admission: Admission, secret: bytes, host: DatabaseHost | None = None
                 ) -> Iterator[None]:
         """`secret`: the server's key (node/gate.py)."""
-        with closing(Service(database, admission, secret, home)) as self._service:
+        with closing(Service(database, admission, secret, host)) as self._service:
             self._is_serving.set()
             try:
                 yield
@@ -156,7 +156,7 @@ class FlightPort(flight.FlightServerBase):                   # type: ignore[misc
             else:
                 request = _request(call, name, command, "Query")
                 answer = run("query", lambda: queries.answer(call, request), Kind.STATEMENT, request.transaction)
-            nodes, seal = _nodes(call.service.home), call.service.seal
+            nodes, seal = _nodes(call.service.host), call.service.seal
             # Each partition has another node first, and all others in case that one is lost.
             endpoints = [flight.FlightEndpoint(seal.close(ticket), [
                 nodes[(at + step) % len(nodes)] for step in range(len(nodes)) if isinstance(ticket, Slice)])
@@ -280,9 +280,9 @@ def _batches(context: Context, reader: flight.MetadataRecordBatchReader) -> Iter
         raise StatementCancelled("the client is gone")
 
 
-def _nodes(home: Home | None) -> list[str]:
+def _nodes(host: DatabaseHost | None) -> list[str]:
     """Where the nodes of the cluster speak Flight SQL, this one first; nothing if there is no other."""
-    if home is None or (member := home.member) is None:
+    if host is None or (member := host.member) is None:
         return []
     there = {*member.node.there, member.replica} & {*member.node.raft.members.all}
     found = sorted((location.replica != member.replica, location.flight)

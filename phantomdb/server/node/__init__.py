@@ -3,7 +3,7 @@
     loop.py    sockets and frames: one thread reads for all connections
     server_state.py  what the connections share
     workers.py the threads that run calls
-    quick.py   the requests that this thread answers itself
+    fast_calls.py  the requests that this thread answers itself
     changes.py ... and the commits that it begins
     across_nodes.py  ... and those that need a tick, or another node
     gate.py    the server's key, for encrypted connections

@@ -1,4 +1,4 @@
-"""The quick path (quick.py) where other nodes take part. No thread waits for them.
+"""The fast path (fast_calls.py) where other nodes take part. No thread waits for them.
 
     calls at a follower --> one tick for all --> the loop's thread runs them --> a change goes to the coordinator
                                                                             '--> what needs more goes to the pool

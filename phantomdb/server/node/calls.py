@@ -40,9 +40,9 @@ from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.node import routes, unreadable
+from phantomdb.server.node.fast_calls import FastCalls, FastPeer
 from phantomdb.server.node.paging import paged
 from phantomdb.server.node.placement import Placement
-from phantomdb.server.node.quick import QuickCalls, QuickPeer
 from phantomdb.server.node.receipts import Receipts
 from phantomdb.server.node.session_calls import SessionCalls
 from phantomdb.server.node.sessions import Holder
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.core.query.planning.routes import Route
     from phantomdb.core.support.shortcuts import Reason
-    from phantomdb.protocol._ext.quick_answers import QuickAnswers
+    from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
@@ -73,7 +73,7 @@ _KINDS = (dict.fromkeys(("hello", "cluster", "outcome", "commit", "rollback", "r
                         Kind.CONTROL)
           | dict.fromkeys(("load", "copy", "script", "import", "export", "database", "uploaded"), Kind.TRANSFER))
 _STATEMENT = Kind.STATEMENT
-# The calls that the quick path (quick.py) knows, and what is counted when one comes here.
+# The calls that the fast path (fast_calls.py) knows, and what is counted when one comes here.
 _MISSED: dict[str, Reason] = {"sql": "server_text", "run": "server_statement"}
 _MISSED.update(dict.fromkeys(("documents", "kv", "begin", "commit", "rollback", "mark"), "server_call"))
 # Methods of the database, and the role that each needs.
@@ -86,10 +86,10 @@ _DOCUMENTS = frozenset("""
     create_collection list_collection_names list_collections drop_collection command""".split())
 
 
-class Connection(Holder, QuickPeer, Protocol):
+class Connection(Holder, FastPeer, Protocol):
     """A connection, as far as its calls are concerned."""
 
-    quick: QuickAnswers
+    fast: FastAnswers
     client: Client
     message_bytes_max: int
 
@@ -103,7 +103,7 @@ class Calls(SessionCalls):
         super().__init__(server.database, peer.client)
         self._server, self._peer = server, peer
         self._takes_arrow = False
-        self.placement = Placement(server.home, self._end_with_term)
+        self.placement = Placement(server.host, self._end_with_term)
         self._settings: dict[str, str] = {}                  # of the session, as the client knows them
         self._texts: dict[str, int] = {}                     # statements that the client may name by a number
         self._by_number: list[str] = []
@@ -116,7 +116,7 @@ class Calls(SessionCalls):
         self._numbers = itertools.count(1)
         self._identity: bytes | None = None                  # of a session that another connection may resume
         self._window = 1
-        self._quick = QuickCalls(self, peer.quick, server, peer, self.placement)
+        self._fast = FastCalls(self, peer.fast, server, peer, self.placement)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")}
 
@@ -145,7 +145,7 @@ class Calls(SessionCalls):
         if call is None:
             raise InvalidArgument(f"there is no call {name!r}; this server speaks version {VERSION}")
         thread.check = self._interruption.check              # until the next call that this thread runs
-        home = self._server.home
+        host = self._server.host
         if name == "hello" and arguments and isinstance(arguments[0], dict):
             self.placement.greet(arguments[0])
         if name != "cluster":
@@ -160,7 +160,7 @@ class Calls(SessionCalls):
                 return answer
             return self._called(name, call, arguments)
         except NotLeader as error:                           # the term is over, or this node can only read
-            raise error if home is None else home.named(error) from None
+            raise error if host is None else host.named(error) from None
         finally:
             self.count_transaction(number)
             if self.placement.is_loose and self._session is not None and self.state & State.HOLDS_STATE:
@@ -181,10 +181,10 @@ class Calls(SessionCalls):
         """The answer that reports this error."""
         return Failure(described(error) | {"state": self.state}).wire()
 
-    def settle(self) -> None:
+    def after_call(self) -> None:
         """Called between two calls."""
         if self._session is not None:
-            self._quick.settle()
+            self._fast.after_call()
 
     def expect(self) -> None:
         """Called before a call is handed to a thread, so that interrupt() ends it even before it has begun."""
@@ -252,7 +252,7 @@ class Calls(SessionCalls):
             about["has_roles"] = True
         if self._peer.message_bytes_max != MESSAGE_BYTES_MAX:
             about["message_bytes_max"] = self._peer.message_bytes_max
-        if self._server.home is not None and (member := self._server.home.member) is not None:
+        if self._server.host is not None and (member := self._server.host.member) is not None:
             about["nodes"] = member.clients()
             if self._version > 1:
                 about["address"] = member.identity.locations[member.replica].client
@@ -286,13 +286,13 @@ class Calls(SessionCalls):
 
     def call_cluster(self, key: str, what: str, *arguments: Any) -> Answer:
         """For nodes, which know the cluster's name, and administrators. It needs no hello, and any node answers."""
-        home = self._server.home
-        if home is None:
+        host = self._server.host
+        if host is None:
             raise InvalidArgument("this server only serves programs on its own machine")
-        if not home.is_node(what, arguments):
+        if not host.is_node(what, arguments):
             require(self.client.identify(key).role, Role.ADMIN, "ask nodes")
         self._peer.admit()                                   # the answer may take longer than STRANGER_S
-        return Done(home.asked(what, list(arguments)))
+        return Done(host.asked(what, list(arguments)))
 
     # ---------------------------------------------------------------- SQL
 
@@ -312,19 +312,19 @@ class Calls(SessionCalls):
             raise InvalidArgument(f"this connection has no statement {number}")
         result = self._frontend("sql").execute(self._by_number[number], parameters)
         if self._columns.get(number) == (result.names, result.types):
-            self._quick.learn(number, self._by_number[number], parameters)
+            self._fast.learn(number, self._by_number[number], parameters)
             return self._answered(result, has_columns=False)
         answer = self._answered(result)
         self._note_columns(number, parameters, result)
         return answer
 
     def _note_columns(self, number: int, parameters: Any, result: Result) -> None:
-        """Called when an answer sends the columns of a statement. Also registers the statement for the quick path."""
+        """Called when an answer sends the columns of a statement. Also registers the statement for the fast path."""
         columns = result.names, result.types
         if self._columns.get(number, columns) != columns:
-            self._peer.quick.forget()                        # with other parameters it has other columns
+            self._peer.fast.forget()                         # with other parameters it has other columns
         self._columns[number] = columns
-        self._quick.learn(number, self._by_number[number], parameters)
+        self._fast.learn(number, self._by_number[number], parameters)
 
     def call_many(self, text: str, rows: list[Any]) -> Answer:
         return Done(self._frontend("sql").execute_many(text, rows))
@@ -374,7 +374,7 @@ class Calls(SessionCalls):
         return self._routed(routes.of_collection(self.session, name))
 
     def _routed(self, route: Route | None) -> Answer:
-        member = None if self._server.home is None else self._server.home.member
+        member = None if self._server.host is None else self._server.host.member
         return Done([None, []] if member is None or not member.is_spread else [route, routes.leaders(member)])
 
     def call_isolation(self, level: str) -> Answer:

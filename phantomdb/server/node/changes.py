@@ -25,12 +25,12 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.fast.statements import FastChange
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.protocol._ext.quick_answers import QuickAnswers
+    from phantomdb.protocol._ext.fast_answers import FastAnswers
 
 ALONE_ROUNDS = 20                        # polls with one active client, after which it counts as the only one
 
 # A commit's position, and who awaits it: the connection, the call and its answer, or a function that takes its error.
-Begun = tuple[tuple[int, int], tuple["QuickAnswers", Any, Any, bytes] | Callable[[Exception | None], None]]
+Begun = tuple[tuple[int, int], tuple["FastAnswers", Any, Any, bytes] | Callable[[Exception | None], None]]
 
 
 class DeferredCommit:
@@ -111,17 +111,17 @@ class Changes:
         self._answer()
 
     def _answer(self) -> None:
-        """Answer the commits that consensus has settled, for better or worse. Any thread may call this."""
+        """Answer the commits that consensus has decided, for better or worse. Any thread may call this."""
         assert self._replica is not None
-        for awaiting, error in self._replica.settled():
+        for awaiting, error in self._replica.take_outcomes():
             if callable(awaiting):
                 awaiting(error)
                 continue
-            quick, peer, number, message = awaiting
+            fast, peer, number, message = awaiting
             try:
                 if error is not None:
                     peer.finish(peer.written([number, *peer.calls.failed(error)]))
-                elif not quick.finish(message):
+                elif not fast.finish(message):
                     peer.finish(message)
             except Exception:                # noqa: BLE001 - as in NodeServer: keep serving the others
                 with suppress(OSError):
@@ -152,10 +152,10 @@ class Changes:
             if callable(awaiting):
                 awaiting(error)
                 continue
-            quick, peer, number, message = awaiting
+            fast, peer, number, message = awaiting
             if error is not None:
                 peer.finish(peer.written([number, *Failure(described(error)).wire()]))
-            elif not quick.finish(message):
+            elif not fast.finish(message):
                 peer.finish(message)
 
     def close(self) -> None:

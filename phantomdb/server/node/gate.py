@@ -8,7 +8,7 @@ from pathlib import Path
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.support import system
 from phantomdb.protocol.errors import Unauthorized
-from phantomdb.protocol.sockets import is_far
+from phantomdb.protocol.sockets import is_remote
 
 
 def secret_of(file: Path) -> bytes:
@@ -36,16 +36,16 @@ def public_of(secret: bytes) -> str:
     return curve.written(curve.public_key(secret))
 
 
-__all__ = ["SECRET_FILE", "is_far", "mechanism", "public_of", "secret_of"]
+__all__ = ["SECRET_FILE", "is_remote", "mechanism", "public_of", "secret_of"]
 
 SECRET_FILE = "server.key"               # beside the keys of clients
 
 
-def mechanism(requested: bytes, secret: bytes | None, *, is_far: bool) -> bytes:
+def mechanism(requested: bytes, secret: bytes | None, *, is_remote: bool) -> bytes:
     """The mechanism to use with a client; one that requested another is turned away. Raises Unauthorized if there is
     none."""
     if secret is None:
-        if is_far:
+        if is_remote:
             raise Unauthorized
         return b"NULL"
-    return b"CURVE" if is_far or requested == b"CURVE" else b"NULL"
+    return b"CURVE" if is_remote or requested == b"CURVE" else b"NULL"

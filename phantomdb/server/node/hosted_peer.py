@@ -46,7 +46,7 @@ class HostedPeer(WirePeer):
 
     def _answer_at_once(self, conversation: Conversation, data: bytes) -> bool:
         if self._host.may_answer_at_once() and (answer := self._own_answer(data)) is not None:
-            self._quick_count += 1
+            self._fast_count += 1
             if self._end_commit is None:
                 self._put(answer)
             else:
@@ -64,7 +64,7 @@ class HostedPeer(WirePeer):
         self.take_thread()
         super().leave()
 
-    def _go_on(self, answer: bytes) -> None:
+    def _resume(self, answer: bytes) -> None:
         """Ends a request that has waited here. What has arrived meanwhile gets a thread."""
         assert self._conversation is not None
         with self._mutex:
@@ -89,7 +89,7 @@ class HostedPeer(WirePeer):
         end, self._end_commit, answer, self._held = self._end_commit, None, self._held, b""
         if end is not None:
             end(error)
-            self._go_on(answer if error is None else b"")
+            self._resume(answer if error is None else b"")
 
     # ---------------------------------------------------------------- a Waiter of brief_waits.py
 
@@ -105,9 +105,9 @@ class HostedPeer(WirePeer):
             self.hang_up()
         if answer is not None:
             self._blocked = None
-            self._quick_count += 1
+            self._fast_count += 1
             self._host.note_request(False)
-            self._go_on(answer)
+            self._resume(answer)
         elif (obstacle := self._host.take_obstacle()) is not None:
             return obstacle
         else:

@@ -47,7 +47,7 @@ class NodeHost:
 
     def __init__(self, server: ServerState, client: Client, line: Line, *, is_encrypted: bool) -> None:
         self._server, self._client, self._line = server, client, line
-        self.is_exposed = client.origin.is_far and not is_encrypted
+        self.is_exposed = client.origin.is_remote and not is_encrypted
         self.file_bytes_max = server.admission.options.file_bytes_max
         self.ending: PhantomError | None = None
         self._keys, self._replica = server.admission.keys, server.database.store.replica
@@ -84,9 +84,9 @@ class NodeHost:
 
     def _require_node(self) -> None:
         """Raises NotLeader if this node may not answer, or the session has lost something with its term."""
-        if self._server.home is None:
+        if self._server.host is None:
             return
-        term = self._server.home.require()
+        term = self._server.host.require()
         if term is not self._term and term is not None:
             if self._term is not None and self._may_hold_locks():
                 raise NotLeader(_TERM_OVER)
@@ -145,7 +145,7 @@ class NodeHost:
             self._is_cancelled = False
         self._has_request = has_request
 
-    def settle(self) -> None:
+    def after_call(self) -> None:
         """Called when a conversation has answered: a transaction may have ended outside of run()."""
         if self._session is not None and not self._session.in_transaction:
             self._client.set_in_transaction(False)
@@ -175,7 +175,7 @@ class NodeHost:
         try:
             self._session.begin()
         except BaseException:
-            self.settle()
+            self.after_call()
             raise
 
     def _ending_core(self) -> TransactionCore | None:

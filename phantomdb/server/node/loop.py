@@ -1,6 +1,6 @@
-"""One thread reads from all connections and answers quick calls itself; other calls run in a pool.
+"""One thread reads from all connections and answers fast calls itself; other calls run in a pool.
 
-    epoll --> frames --> a call --> known and quick: run and answered here        (a read by key, mostly)
+    epoll --> frames --> a call --> known and fast: run and answered here        (a read by key, mostly)
                                 '-> any other: a thread of the pool, which answers and takes the connection's next call
 
 A connection runs one call at a time; later calls wait in order, except for "cancel". A connection's first bytes tell
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core.database import Database
     from phantomdb.core.frontends.interfaces import WireFrontend
-    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.keys import KeyRing
 
 STRANGERS_MAX = 1000                     # connections before hello; beyond that the oldest is closed
@@ -65,10 +65,10 @@ class NodeServer(ServerState):
     frontend. Without an `admission` the server has its own, with the API keys `keys` and the default limits."""
 
     def __init__(self, database: Database, listeners: Sequence[socket.socket], keys: KeyRing | None = None,
-                 secret: bytes | None = None, home: Home | None = None, tls: ssl.SSLContext | None = None, *,
+                 secret: bytes | None = None, host: DatabaseHost | None = None, tls: ssl.SSLContext | None = None, *,
                  admission: Admission | None = None,
                  plugins: Mapping[socket.socket, WireFrontend | HostedFrontend] | None = None) -> None:
-        super().__init__(database, admission or Admission(keys=keys), secret, home, has_quick_path=bool(listeners))
+        super().__init__(database, admission or Admission(keys=keys), secret, host, has_fast_path=bool(listeners))
         self._tls, self._plugins, self._owns_admission = tls, dict(plugins or {}), admission is None
         self._listeners = {listener.fileno(): listener for listener in (*listeners, *self._plugins)}
         self.is_alive = True                                 # False: the loop has ended without being told to
@@ -145,7 +145,7 @@ class NodeServer(ServerState):
             events = self._poller.poll(timeout_s)
         try:
             if events and self._keys_may_differ():
-                self.admission.keys.look()                   # the quick path relies on it
+                self.admission.keys.look()                   # the fast path relies on it
             for number, event in events:
                 peer = self._peers.get(number)
                 if peer is not None:
@@ -189,7 +189,7 @@ class NodeServer(ServerState):
     def count(self) -> None:
         for peer in list(self._peers.values()):
             if not isinstance(peer, _Newcomer):
-                peer.count_quick_calls()
+                peer.count_fast_calls()
 
     def stop(self) -> None:
         """End run(). Any thread or a signal handler may call this."""
@@ -315,7 +315,7 @@ class NodeServer(ServerState):
             return HostedPeer(self, connection, origin, hosted)
         if is_greeting(data) and not is_encrypted:
             return Peer(self, connection, origin)
-        if origin.is_far and not is_encrypted:               # before it sends its key
+        if origin.is_remote and not is_encrypted:            # before it sends its key
             from phantomdb.frontends.document.wire.messages import refused
             connection.send(refused(data, _FAR))
             raise PhantomError(_FAR)
@@ -351,7 +351,7 @@ def _origin(connection: socket.socket, address: tuple[str, int] | str) -> Origin
     """Also sets the socket's options. Raises OSError; PermissionError if another user has come by a Unix socket."""
     if connection.family != socket.AF_UNIX:
         ask_whether_alive(connection)
-        return Origin(address[0], is_far=gate.is_far(connection))
+        return Origin(address[0], is_remote=gate.is_remote(connection))
     if peer_user(connection) != _user():
         raise PermissionError
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SENT_BYTES)

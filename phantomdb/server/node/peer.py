@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, LimitExceeded, PhantomError
 from phantomdb.protocol import frames
-from phantomdb.protocol._ext.quick_answers import QuickAnswers
+from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure
 from phantomdb.protocol.errors import described
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 SEAL_BYTES = 64                          # that encryption adds to a message, at most
 WAITING_MAX = 10_000                     # calls that a client may send without waiting for answers
 WAITING_BYTES = 64 << 20                 # of such calls; beyond it reading pauses until half of them have run
-_QUICK_CALLS = ("run", "documents", "kv")
+_FAST_CALLS = ("run", "documents", "kv")
 
 
 class Peer(Sender):
@@ -46,10 +46,10 @@ class Peer(Sender):
         self._is_greeted = False
         # The mutex guards what is below, too.
         self._waiting: deque[list[Any]] = deque()
-        self.quick = QuickAnswers(self._frames, codec, connection.fileno(), self._mutex, self._unsent, self._waiting,
+        self.fast = FastAnswers(self._frames, codec, connection.fileno(), self._mutex, self._unsent, self._waiting,
                                   self._put, server.admission.keys)
         if (replica := server.database.store.replica) is not None:
-            self.quick.strict_ts = replica.strict_ts
+            self.fast.strict_ts = replica.strict_ts
         self._handshake: curve.Server | None = None          # of an encrypted connection
         self._channel: curve.Channel | None = None
         self._sealing = threading.Lock()                     # messages must be sent in the order they were sealed
@@ -64,8 +64,8 @@ class Peer(Sender):
     # ---------------------------------------------------------------- reading
 
     def read(self) -> bool:
-        """Also answers quick calls."""
-        count = self.quick.serve() if self._oversized is None else -1
+        """Also answers fast calls."""
+        count = self.fast.serve() if self._oversized is None else -1
         if count is None:
             return True
         if count < 0:
@@ -126,33 +126,33 @@ class Peer(Sender):
         raise error
 
     def _is_answered(self, body: bytes) -> bool:
-        """Answer a call of an encrypted connection by the quick path; return whether that was possible."""
+        """Answer a call of an encrypted connection by the fast path; return whether that was possible."""
         with self._mutex:
-            answer = self.quick.answer_message(body) if self.quick.may_answer else None
+            answer = self.fast.answer_message(body) if self.fast.may_answer else None
         if answer:
             self._send_sealed(answer)
         return answer is not None
 
     def _awaits_tick(self, body: bytes) -> bool:
         """At a follower, lets a call wait for the next tick instead of taking a thread; returns whether it does."""
-        across, quick = self._server.across_nodes, self.quick
-        if across is None or quick.is_inside or quick.state or not self.calls.placement.needs_only_tick():
+        across, fast = self._server.across_nodes, self.fast
+        if across is None or fast.is_inside or fast.state or not self.calls.placement.needs_only_tick():
             return False
         call = _call_of(body)
         with self._mutex:
-            if not quick.is_ready or quick.is_busy or self._unsent or call[1] not in _QUICK_CALLS:
+            if not fast.is_ready or fast.is_busy or self._unsent or call[1] not in _FAST_CALLS:
                 return False
-            quick.is_busy = True
+            fast.is_busy = True
             self._begin(call)
         across.await_tick(partial(self._resume, call, body))
         return True
 
     def _resume(self, call: list[Any], body: bytes, has_tick: bool) -> None:
-        answer, quick, keys = None, self.quick, self._server.admission.keys
+        answer, fast, keys = None, self.fast, self._server.admission.keys
         try:
             with self._mutex:
-                if has_tick and not self._is_gone and quick.generation_checked == keys.generation:
-                    answer = quick.answer_message(body, has_tick=True)
+                if has_tick and not self._is_gone and fast.generation_checked == keys.generation:
+                    answer = fast.answer_message(body, has_tick=True)
         except PhantomError as error:                        # the call has run, and must not run again
             answer = packed([call[0], *self.calls.failed(error)])
         if answer is None:
@@ -169,7 +169,7 @@ class Peer(Sender):
 
     def _greet(self, mechanism: bytes) -> None:
         """Raises CorruptionError if this mechanism is not accepted, after telling the client which one is."""
-        accepted = gate.mechanism(mechanism, self._server.secret, is_far=self.client.origin.is_far)
+        accepted = gate.mechanism(mechanism, self._server.secret, is_remote=self.client.origin.is_remote)
         self.send_bytes(frames.greeting(accepted, is_server=True)[frames.VERSION_BYTES:])
         if accepted != mechanism:
             raise CorruptionError(f"this server requires the mechanism {accepted.decode()}")
@@ -189,7 +189,7 @@ class Peer(Sender):
             except CorruptionError:
                 self.send_bytes(handshake.refusal())
                 raise
-            self._channel, self.quick.is_sealed = handshake.channel, True
+            self._channel, self.fast.is_sealed = handshake.channel, True
             return True, b""
         is_command, body = self._channel.opened(body)
         if is_command and (answer := frames.answer_to(body)):
@@ -215,34 +215,34 @@ class Peer(Sender):
         else:
             self._server.admit(self.connection)
 
-    def count_quick_calls(self) -> None:
+    def count_fast_calls(self) -> None:
         """Any thread may call this."""
         with self._mutex:
-            count, self.quick.count = self.quick.count, 0
+            count, self.fast.count = self.fast.count, 0
         if count:
-            self.client.note_quick(count)
+            self.client.note_fast_calls(count)
 
     def _called(self, call: list[Any], size: int) -> None:
         if call[1] == "cancel":
             with self._mutex:
-                if self.quick.is_busy and call[2:] == [self._running]:
+                if self.fast.is_busy and call[2:] == [self._running]:
                     self.calls.interrupt()
                 elif any(call[2:] == waiting[:1] for waiting in self._waiting) and call[2] not in self._cancelled:
                     self._cancelled.append(call[2])
             return
         with self._mutex:
-            if self.quick.is_busy or len(self._unsent) > UNREAD_BYTES:
+            if self.fast.is_busy or len(self._unsent) > UNREAD_BYTES:
                 if len(self._waiting) >= WAITING_MAX:
                     raise LimitExceeded(f"{WAITING_MAX} calls wait")
-                self._is_stalled = self._is_stalled or not self.quick.is_busy
-                self.quick.is_busy = True
+                self._is_stalled = self._is_stalled or not self.fast.is_busy
+                self.fast.is_busy = True
                 self._waiting.append(call)
                 self._sizes.append(size)
                 self._waiting_bytes += size
                 if self._waiting_bytes > WAITING_BYTES and not self.is_paused:
                     self._set_paused(True)
                 return
-            self.quick.is_busy = True
+            self.fast.is_busy = True
             self._begin(call)
         self._server.submit(self._work, call)
 
@@ -281,13 +281,13 @@ class Peer(Sender):
         return frames.message(message) if self._channel is None else message
 
     def finish(self, message: bytes) -> None:
-        """Send the answer to a begun commit, which can no longer be interrupted, encoded as QuickChanges does. Any
+        """Send the answer to a begun commit, which can no longer be interrupted, encoded as FastChanges does. Any
         thread may call this."""
-        quick, call, is_gone = self.quick, None, False
+        fast, call, is_gone = self.fast, None, False
         with self._sealing, self._mutex:
             is_last = not self._waiting or self._is_gone
             if is_last:
-                is_gone, quick.is_busy, quick.is_ready = self._is_gone, False, True
+                is_gone, fast.is_busy, fast.is_ready = self._is_gone, False, True
             self._put(message if self._channel is None else self._channel.sealed(message))
             if not is_last:
                 call = self._next()
@@ -305,8 +305,8 @@ class Peer(Sender):
             with self._sealing, self._mutex:
                 is_last, is_gone = not self._waiting or self._is_gone, self._is_gone
                 if is_last:                                  # first: the next call may come before _put() returns
-                    self.calls.settle()
-                    self.quick.is_busy, self._running = False, None
+                    self.calls.after_call()
+                    self.fast.is_busy, self._running = False, None
                 self._put(self._framed(message))
                 call = None if is_last else self._next()
         if is_gone:
@@ -331,13 +331,13 @@ class Peer(Sender):
     def leave(self) -> None:
         """The client is gone."""
         with self._mutex:
-            self._is_gone, self.quick.handle = True, -1      # another connection may get its number
+            self._is_gone, self.fast.handle = True, -1       # another connection may get its number
             self._waiting.clear()
-            is_busy = self.quick.is_busy and not self._is_stalled
+            is_busy = self.fast.is_busy and not self._is_stalled
             if is_busy:
                 self.calls.interrupt()
         self.connection.close()
-        self.count_quick_calls()
+        self.count_fast_calls()
         self.client.close()
         if not is_busy:
             self._server.submit(self.calls.close)

@@ -14,14 +14,14 @@ from phantomdb.core.errors import InvalidArgument
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
-    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.cluster.database_host import DatabaseHost
 
 
 class Placement:
     """Of one connection. `ended` is called when its term is over."""
 
-    def __init__(self, home: Home | None, ended: Callable[[], object]) -> None:
-        self._home, self._ended = home, ended
+    def __init__(self, host: DatabaseHost | None, ended: Callable[[], object]) -> None:
+        self._host, self._ended = host, ended
         self._reads_anywhere, self._max_staleness_s = False, 0.0
         self._unreachable: list[str] | None = None
         self._term: Term | None = None                       # of the last call
@@ -46,27 +46,27 @@ class Placement:
     @property
     def is_only_at_leaders(self) -> bool:
         """Whether each of the client's connections commits at a leader and in its log, so that no fence is needed."""
-        member = None if self._home is None else self._home.member
+        member = None if self._host is None else self._host.member
         return not self._reads_anywhere and self._unreachable is None and (member is None or not member.is_spread)
 
     def needs_only_tick(self) -> bool:
         """Whether a call of a session without locks may run at this follower once the node has a tick."""
-        term, home = self._term, self._home
+        term, host = self._term, self._host
         return (self._forget_term is not None and term is not None and term.is_remote and not term.is_over
-                and home is not None and home.failure is None and home.member is not None and home.member.is_sound)
+                and host is not None and host.failure is None and host.member is not None and host.member.is_sound)
 
     def require(self) -> None:
         """Called before each call. Raises NotLeader."""
-        home, unreachable = self._home, self._unreachable
+        host, unreachable = self._host, self._unreachable
         has_tick, self.has_tick = self.has_tick, False
         if has_tick and self.needs_only_tick():
             return
-        if home is None or (member := home.member) is None:
-            if home is not None:
-                home.require()
+        if host is None or (member := host.member) is None:
+            if host is not None:
+                host.require()
             return
         is_bound = self._forget_term is not None
-        term = self._term = home.require(
+        term = self._term = host.require(
             reads_anywhere=self._reads_anywhere, max_staleness_s=self._max_staleness_s,
             needs_leader=not is_bound and (unreachable is None or not member.keeps(unreachable)))
         if is_bound or term is None:
@@ -80,7 +80,7 @@ class Placement:
 
     def has_new_routes(self) -> bool:
         """Whether tables are spread, and this node leads other groups than at the last call of this method."""
-        member = None if self._home is None else self._home.member
+        member = None if self._host is None else self._host.member
         if member is None or not member.is_spread or member.leadership_changes == self._changes_told:
             return False
         self._changes_told = member.leadership_changes

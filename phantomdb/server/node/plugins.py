@@ -47,8 +47,8 @@ class PluginConversation:
         return any(session.in_transaction or session.holds_state for session in self._sessions)
 
     def _answer(self, data: bytes) -> bytes:
-        if self._server.home is not None:
-            self._join(self._server.home.require())
+        if self._server.host is not None:
+            self._join(self._server.host.require())
         for session in self._sessions:
             session.within = self._running
         # for reads outside a statement, such as a document cursor's
@@ -113,7 +113,7 @@ class HostedConversation:
         host.note_request(True)
         answer = own.receive(data) if host.ending is None else b""
         host.note_request(own.pending_bytes > 0)
-        host.settle()
+        host.after_call()
         self.is_open = own.is_open and host.ending is None
         return answer + own.refusal(host.ending) if own.is_open and host.ending is not None else answer
 

@@ -170,7 +170,7 @@ class Receipts:
 
     @property
     def session_state(self) -> tuple[bytes, int, dict[int, Wire | None], bytes | None, bytes | None]:
-        """For QuickChanges, which writes receipts itself."""
+        """For FastChanges, which writes receipts itself."""
         return self._identity, self._window, self._answers, self._fence_key, self._fence
 
     # ---------------------------------------------------------------- for the session

@@ -18,7 +18,7 @@ from phantomdb.server.node.workers import Workers
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.server.admission.admission import Admission
-    from phantomdb.server.cluster.home import Home
+    from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.node.across_nodes import AcrossNodes
 
 STRANGER_S = 10.0                        # the time to say hello
@@ -27,17 +27,17 @@ STRANGER_S = 10.0                        # the time to say hello
 class ServerState:
     """The base of NodeServer. Any thread may call its methods."""
 
-    def __init__(self, database: Database, admission: Admission, secret: bytes | None, home: Home | None, *,
-                 has_quick_path: bool) -> None:
-        self.home = home                                     # set if the server may join a cluster
+    def __init__(self, database: Database, admission: Admission, secret: bytes | None, host: DatabaseHost | None, *,
+                 has_fast_path: bool) -> None:
+        self.host = host                                     # set if the server may join a cluster
         self.secret = secret                                 # for encrypted connections; without it there are none
         self.database, self.admission, self.sessions = database, admission, Sessions(database)
         self.pool = Workers("phantomdb-call")
         self.submit = self.pool.submit
-        self.changes = Changes(database.store.engine, database.store.replica if has_quick_path else None)
-        member = None if home is None else home.member
+        self.changes = Changes(database.store.engine, database.store.replica if has_fast_path else None)
+        member = None if host is None else host.member
         self.across_nodes: AcrossNodes | None = None
-        if member is not None and has_quick_path:
+        if member is not None and has_fast_path:
             from phantomdb.server.node import across_nodes  # it loads the cluster's modules
             self.across_nodes = across_nodes.AcrossNodes(member)
         self.brief_waits = BriefWaits(self.soon)

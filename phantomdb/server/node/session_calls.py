@@ -1,4 +1,4 @@
-"""A connection's session and its transaction, which both the general path (calls.py) and the quick path use."""
+"""A connection's session and its transaction, which both the general path (calls.py) and the fast path use."""
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
@@ -32,7 +32,7 @@ class SessionCalls(FileCalls):
         self.database, self.client = database, client
         self._session: Session | None = None
         self._inner: Session | None = None                   # of the last transaction
-        # The quick path leaves nothing in a session but sequence values, so the next transaction may have the same one.
+        # The fast path leaves nothing in a session but sequence values, so the next transaction may have the same one.
         self._is_inner_used = False                          # by the general path
         self._savepoints: list[Savepoint] = []               # of that one, by their marks from 1
         self.sql: Any = None

@@ -65,7 +65,7 @@ def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
     form = Form(upload.format, upload.delimiter, None, upload.null, upload.header, upload.encoding, upload.skip,
                 upload.decimal, upload.dates, upload.sheet)
     job = Import(system.path_of(file), form, Name.parse(upload.table), upload.mode,
-                 file_name=upload.file or "file", is_trial=upload.dry_run, caller="request")
+                 file_name=upload.file or "file", is_dry_run=upload.dry_run, caller="request")
     done = Importer(session.frontend("sql"), job, Quiet).run()
     preview: list[Any] = [list(row) for row in done.shown]
     return Imported(done.rows, done.created, list(done.notes), preview)

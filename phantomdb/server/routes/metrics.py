@@ -103,7 +103,7 @@ async def get(call: Call[None]) -> Response:
     def figures() -> bytes:
         now = CollectorRegistry()
         now.register(_Figures(service))
-        if service.home is not None and (member := service.home.member) is not None:
+        if service.host is not None and (member := service.host.member) is not None:
             from phantomdb.server.cluster.figures import ClusterFigures
             now.register(ClusterFigures(member))
         if (backups := call.request.app.state.backups) is not None:

@@ -40,7 +40,7 @@ class Pages:
         options = call.service.options
         self._bytes_max = options.page_bytes_max
         self._limit = min(max(limit or options.page_rows_max, 1), options.page_rows_max)
-        member = None if call.service.home is None else call.service.home.member
+        member = None if call.service.host is None else call.service.host.member
         self._token = ("" if member is None else f"{member.replica}.") + secrets.token_urlsafe(16)   # see relay.py
         self._address = f"{call.request.scope.get('root_path', '')}/pages/{self._token}"
         self._flow: Flow[bytes] = Flow(call.service, call.request, lambda session, give: work(session, self, give))

@@ -48,7 +48,7 @@ class SimulatedReplica:
         return self.log.store
 
     @property
-    def is_settled(self) -> bool:
+    def is_stable(self) -> bool:
         """Whether a copy of its tables needs no majority, for which a simulation could not wait."""
         return self.visible >= self.log.last
 

@@ -105,13 +105,13 @@ class Session:
         """End a statement at "read committed". False: it has to be repeated."""
         writes = set(writes)
         work = self._work(self._read, writes)
-        is_settled = await self._agent.coordinator.settle(work) == 0
-        if is_settled:
+        is_stable = await self._agent.coordinator.settle(work) == 0
+        if is_stable:
             self._guard(writes)
             self.record.writes |= writes
             self._held.update(work.parts)
         self._read.clear()
-        return is_settled
+        return is_stable
 
     async def commit(self, writes: Iterable[Key] = (), *, in_pieces: bool = False) -> None:
         record, coordinator, writes = self.record, self._agent.coordinator, set(writes)

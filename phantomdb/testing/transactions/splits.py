@@ -73,7 +73,7 @@ class Splits:
         if split.is_handing_over:
             if group + trees in self._led:
                 node.agent.tasks.start(splitting.hand_over(group, trees)).then(report)
-        elif replica.is_settled and all(other.number in node.replicas for other in self._made.values()
+        elif replica.is_stable and all(other.number in node.replicas for other in self._made.values()
                                         if other.parent == group):
             drop_trees(replica.store, group)
 
@@ -85,7 +85,7 @@ class Splits:
 
     def _make(self, node: SimulatedNode, group: Group) -> None:
         parent = node.replicas.get(group.parent)
-        if parent and parent.visible >= group.split_at and parent.is_settled:
+        if parent and parent.visible >= group.split_at and parent.is_stable:
             node.replicas[group.number] = replica = parent.split_off(group)
             node.first_trees[group.number] = group.trees
             replica.start(self._cluster.settings)

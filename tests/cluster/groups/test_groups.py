@@ -64,7 +64,7 @@ def test_spreading_waits_for_finalize(tmp_path: Path, monkeypatch: pytest.Monkey
 
 @pytest.mark.long
 def test_the_next_leader_of_the_root_finishes_the_spreading(three: Cluster) -> None:
-    three.nodes[1].home.member._spreading.tick = lambda: None
+    three.nodes[1].host.member._spreading.tick = lambda: None
     assert ask(nodes_at(three.any.address), "spread", None)["phase"] == "founding"
     three.stop(1)
     eventually(lambda: three.groups(2).refresh().phase == "spread")
@@ -86,7 +86,7 @@ def test_a_replica_far_behind_gets_tables_while_its_server_goes_on(three: Cluste
         assert replica.log.start > 1
     three.start(3)
     eventually(three.is_whole)
-    assert three.groups(3).replica(8).log.start > 1 and three.nodes[3].home.moves == 0
+    assert three.groups(3).replica(8).log.start > 1 and three.nodes[3].host.moves == 0
 
 
 def test_a_replica_whose_folder_is_gone_comes_back_under_another_number(three: Cluster) -> None:
@@ -141,7 +141,7 @@ def test_groups_share_threads_and_the_budgets_of_memory(three: Cluster) -> None:
     before = count("phantomdb-flush"), count("phantomdb-groups-flush")
     three.spread_accounts()
     assert (count("phantomdb-flush"), count("phantomdb-groups-flush")) == (before[0], before[1] + 3)
-    options = three.any.home.database.options
+    options = three.any.host.database.options
     allowed = options.block_cache_bytes + options.memtable_bytes
     stores = [replica.store for replica in three.groups(1).node.replicas.values()]
     assert len(stores) == 5

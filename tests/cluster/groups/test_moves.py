@@ -98,7 +98,7 @@ def test_status_says_who_answers_after_the_leader_is_lost_and_without_one(three:
     def answers() -> list[str]:
         return re.findall(r"(?m)^[123] +\S+ +\w+ +(yes|not for|no|\?)", command(three, "status"))
 
-    leader = three.nodes[1].home.member.node
+    leader = three.nodes[1].host.member.node
     leader.hand_over = lambda _timeout_s: False              # so the next leader never hears from it
     three.stop(1)
     eventually(lambda: status(three.any)["leader"] in (2, 3) and answers() == ["not for", "yes", "yes"])

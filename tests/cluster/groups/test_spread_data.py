@@ -128,7 +128,7 @@ def test_a_replica_that_differs_is_shown_by_verify_and_rebuilt(three: Cluster, m
         own_rows(engine, *more), int(engine is wrong.store.engine), None))
     shown = command("cluster", "verify", three.any.address)
     assert shown.exit_code == 1 and shown.output.count("something else") == 1
-    comparing = three.nodes[node].home.member.group_comparison
+    comparing = three.nodes[node].host.member.group_comparison
     eventually(lambda: comparing.turn() or three.groups(node).rebuilds)
     eventually(lambda: wrong.raft.replica not in three.leader(8).raft.members.all and three.is_whole())
 

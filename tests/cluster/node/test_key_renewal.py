@@ -21,7 +21,7 @@ from phantomdb.cluster.transport import Transport
 from phantomdb.core.roles import Role
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.protocol.questions import ask, nodes_at
-from phantomdb.server.cluster import home as homes
+from phantomdb.server.cluster import database_host
 from phantomdb.server.keys import add
 from phantomdb.server.node.gate import public_of
 from tests.support.cluster.servers import Nearby, eventually
@@ -133,7 +133,7 @@ class Encrypted:
             db.kv.put(b"token", token := Random().randbytes(8))
         eventually(lambda: sum(node["is_alive"] and node["lag_s"] == 0
                                for node in ask(nodes_at(self.url), "status")["nodes"]) == count)
-        eventually(lambda: all(node.home.database.kv.get(b"token") == token for node in self.nodes.values()))
+        eventually(lambda: all(node.host.database.kv.get(b"token") == token for node in self.nodes.values()))
 
     def identity(self, number: int) -> identities.Identity:
         return identities.read(str(self.folder / str(number)))
@@ -144,7 +144,7 @@ class Encrypted:
 
 @pytest.fixture
 def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Encrypted]:
-    monkeypatch.setattr(homes, "is_near", lambda _address: False)
+    monkeypatch.setattr(database_host, "is_near", lambda _address: False)
     made = Encrypted(tmp_path)
     try:
         made.start(2)

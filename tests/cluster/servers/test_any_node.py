@@ -43,7 +43,7 @@ def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
 
 def lead(nodes: list[Nearby], number: int) -> None:
     eventually(lambda: status(nodes[0])["leader"] == number or not ask(nodes_at(nodes[0].address), "transfer", number))
-    eventually(lambda: all(node.home.member.node.raft.leader == number for node in nodes))
+    eventually(lambda: all(node.host.member.node.raft.leader == number for node in nodes))
 
 
 @pytest.fixture
@@ -64,7 +64,7 @@ def one(client: Any, text: str) -> Any:
 
 
 def waiters(cluster: list[Nearby]) -> int:
-    term = cluster[0].home.member.term
+    term = cluster[0].host.member.term
     return len(term.locks._waiting) + len(term.part(AdvisoryLocks)._waiting)
 
 
@@ -89,8 +89,8 @@ def test_a_client_that_cannot_reach_the_leader_stays_at_a_follower(cluster: list
 def test_a_follower_sends_clients_to_the_leader_until_tables_are_spread(cluster: list[Nearby]) -> None:
     lead(cluster, 1)
     follower = cluster[1]
-    assert Raw(follower, unreachable=[]).is_welcome == follower.home.member.is_spread
-    assert Raw(follower, unreachable=[cluster[2].address]).is_welcome == follower.home.member.is_spread
+    assert Raw(follower, unreachable=[]).is_welcome == follower.host.member.is_spread
+    assert Raw(follower, unreachable=[cluster[2].address]).is_welcome == follower.host.member.is_spread
     assert not Raw(follower).is_welcome, "a client of an older version takes any node that answers for the leader"
 
 
@@ -136,9 +136,9 @@ def test_a_follower_builds_an_index_and_has_temporary_tables(at: list[Any]) -> N
 
 def test_the_leader_removes_rows_whose_expiry_a_follower_has_defined(cluster: list[Nearby], at: list[Any]) -> None:
     at[1].collection("event").create_index("at", expireAfterSeconds=3600)
-    eventually(lambda: cluster[0].home.database.queries.existing("upkeep"))
+    eventually(lambda: cluster[0].host.database.queries.existing("upkeep"))
     at[1].collection("event").insert_one({"at": datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)})
-    assert cluster[0].home.database.queries.upkeep.sweep().removed <= 1
+    assert cluster[0].host.database.queries.upkeep.sweep().removed <= 1
     assert one(at[2], "SELECT count(*) FROM event") == 0
 
 
@@ -206,7 +206,7 @@ def test_a_cancelled_wait_leaves_the_queue(cluster: list[Nearby], at: list[Any],
 
 def test_a_follower_loses_its_locks_with_its_connection(cluster: list[Nearby], at: list[Any]) -> None:
     at[1].sql("SELECT pg_advisory_lock(7)")
-    transactions = cluster[0].home.member.transactions
+    transactions = cluster[0].host.member.transactions
     transactions.post(lambda: [lost(2) for lost in transactions.agent.requests.on_lost])
     at[2].sql("SELECT pg_advisory_xact_lock(7)")
     with pytest.raises(ConnectionLost):
@@ -246,7 +246,7 @@ def test_a_call_that_is_sent_to_two_nodes_takes_effect_once(cluster: list[Nearby
 
 
 @pytest.mark.parametrize("call", [("kv", "put", b"late", b""), ("run", 0, [])])
-def test_the_quick_path_commits_nothing_for_a_session_that_has_moved(cluster: list[Nearby], at: list[Any],
+def test_the_fast_path_commits_nothing_for_a_session_that_has_moved(cluster: list[Nearby], at: list[Any],
                                                                      call: tuple[Any, ...]) -> None:
     session = {"session": os.urandom(16), "unreachable": []}
     old = Raw(cluster[0], **session, resumes=False)
@@ -274,7 +274,7 @@ def test_rules_hold_at_every_node_as_soon_as_they_are_committed(at: list[Any]) -
 
 def test_a_client_of_an_older_version_connects_without_a_commit_until_tables_are_spread(cluster: list[Nearby]) -> None:
     lead(cluster, 1)
-    identity, database = os.urandom(16), cluster[0].home.database
+    identity, database = os.urandom(16), cluster[0].host.database
     assert Raw(cluster[0], session=identity).is_welcome
     assert (keyspaces(database)[0].get(fence_key(identity)) is not None) == database.store.is_spread
 

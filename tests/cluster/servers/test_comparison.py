@@ -39,20 +39,20 @@ def spoil(db: Any, monkeypatch: pytest.MonkeyPatch, *nodes: Nearby) -> None:
     """Each of these followers stores another value than it was sent."""
     with monkeypatch.context() as patch:
         for number, node in enumerate(nodes):
-            log = node.home.member.node.log
+            log = node.host.member.node.log
             patch.setattr(log, "append", lambda data, after, append=log.append, number=number: append(
                 data.replace(b"right again", b"wrong %05d" % number), after))
         db.kv.put(b"key 0200", b"right again")
-        eventually(lambda: all(node.home.database.kv.get(b"key 0200").startswith(b"wrong") for node in nodes))
+        eventually(lambda: all(node.host.database.kv.get(b"key 0200").startswith(b"wrong") for node in nodes))
 
 
 def figures(node: Nearby) -> dict[tuple[str, str], float]:
     return {(sample.name.removeprefix("phantomdb_cluster_"), sample.labels.get("node", "")): sample.value
-            for metric in ClusterFigures(node.home.member).collect() for sample in metric.samples}
+            for metric in ClusterFigures(node.host.member).collect() for sample in metric.samples}
 
 
 def is_rebuilt(node: Nearby) -> bool:
-    return node.home.member.comparison.rebuilds == 1 and node.home.database.kv.get(b"key 0200") == b"right again"
+    return node.host.member.comparison.rebuilds == 1 and node.host.database.kv.get(b"key 0200") == b"right again"
 
 
 def test_slices_cover_every_row_once() -> None:
@@ -88,13 +88,13 @@ def test_a_follower_that_differs_serves_nobody_until_it_is_rebuilt(nodes: list[N
         nodes[2].close()
         nodes[2] = Nearby(tmp_path / "3")
         with pytest.raises(NotLeader, match="differs"):
-            nodes[2].home.require(reads_anywhere=True, max_staleness_s=3600)
+            nodes[2].host.require(reads_anywhere=True, max_staleness_s=3600)
         db.kv.put(b"meanwhile", b"1")
     eventually(lambda: is_rebuilt(nodes[2]) and status(nodes[0])["survives"] == 1)
     assert figures(nodes[2])["rebuilds_total", ""] == 1
     with phantomdb.connect(f"phantomdb://{nodes[2].address}?read=nearest") as there:
         assert dict(there.kv.scan()) == {**ROWS, b"key 0200": b"right again", b"meanwhile": b"1"}
-    assert [node.home.member.comparison.rebuilds for node in nodes] == [0, 0, 1]
+    assert [node.host.member.comparison.rebuilds for node in nodes] == [0, 0, 1]
 
 
 def test_a_leader_that_differs_hands_over_and_is_rebuilt(nodes: list[Nearby], db: Any,
@@ -110,8 +110,8 @@ def test_a_leader_that_differs_hands_over_and_is_rebuilt(nodes: list[Nearby], db
 
 def test_a_node_that_cannot_read_its_table_is_rebuilt(nodes: list[Nearby], db: Any, tmp_path: Path) -> None:
     db.kv.put(b"key 0200", b"right again")
-    eventually(lambda: nodes[2].home.database.kv.get(b"key 0200") == b"right again")
-    nodes[2].home.database.flush()
+    eventually(lambda: nodes[2].host.database.kv.get(b"key 0200") == b"right again")
+    nodes[2].host.database.flush()
     nodes[2].close()
     table = max((tmp_path / "3").glob("*.table"), key=lambda file: file.stat().st_size)
     with table.open("r+b") as file:
@@ -125,7 +125,7 @@ def test_without_a_majority_for_any_data_nobody_is_stopped(nodes: list[Nearby], 
                                                            monkeypatch: pytest.MonkeyPatch) -> None:
     spoil(db, monkeypatch, nodes[1], nodes[2])
     eventually(lambda: {node["problem"] for node in status(nodes[0])["nodes"]} == {"disagrees"})
-    assert not any(node.home.member.identity.differs for node in nodes)
+    assert not any(node.host.member.identity.differs for node in nodes)
     db.kv.delete(b"key 0200")
     eventually(lambda: {node["problem"] for node in status(nodes[0])["nodes"]} == {None})
 
@@ -133,9 +133,9 @@ def test_without_a_majority_for_any_data_nobody_is_stopped(nodes: list[Nearby], 
 def test_a_rebuild_waits_while_the_cluster_needs_the_node(nodes: list[Nearby], db: Any, tmp_path: Path) -> None:
     db.kv.put(b"key 0200", b"right again")
     nodes[1].close()
-    nodes[2].home.member.comparison.condemn()
+    nodes[2].host.member.comparison.condemn()
     for number in range(20):
         db.kv.put(b"meanwhile %d" % number, b"1")
     nodes[1] = Nearby(tmp_path / "2")
     eventually(lambda: is_rebuilt(nodes[2]))
-    eventually(lambda: nodes[2].home.database.kv.get(b"meanwhile 19"))
+    eventually(lambda: nodes[2].host.database.kv.get(b"meanwhile 19"))

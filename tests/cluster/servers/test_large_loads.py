@@ -36,7 +36,7 @@ def table(ids: list[int]) -> pa.Table:
 def test_a_large_load_arrives_everywhere(db: Any) -> None:
     assert db.load("item", table(list(range(ROWS)))) == ROWS
     assert db.sql("SELECT count(*), max(id) FROM item").fetchall() == [(ROWS, ROWS - 1)]
-    second = db.second.home.database
+    second = db.second.host.database
     assert eventually(lambda: second.sql("SELECT count(*) FROM item").fetchall() == [(ROWS,)])
     assert db.load("item", table(list(range(ROWS, 2 * ROWS)))) == ROWS
     assert second.sql("SELECT count(*) FROM item").fetchall() == [(2 * ROWS,)]

@@ -94,7 +94,7 @@ def writing(nodes: list[Nearby]) -> Iterator[list[int]]:
 
 def test_commits_wait_for_the_next_leader(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
     """Else the transferee would lack the newest, and nobody would vote for it."""
-    node = nodes[0].home.member.node
+    node = nodes[0].host.member.node
     node.raft.settings = structs.replace(node.raft.settings, election_min_s=60, election_max_s=90)
     send, told, ends = node.transport.send, [], []
 
@@ -118,7 +118,7 @@ def test_commits_wait_for_the_next_leader(nodes: list[Nearby], monkeypatch: pyte
 
 
 def test_a_lost_transfer_message_is_sent_again(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
-    leader: Any = nodes[0].home.member
+    leader: Any = nodes[0].host.member
     send, lost = leader.node.transport.send, []
 
     def lose_the_first(messages: list[Any]) -> Any:
@@ -205,13 +205,13 @@ def test_nodes_that_differ_are_found(nodes: list[Nearby], monkeypatch: pytest.Mo
     with phantomdb.open(":memory:") as other:                # as if one node had this instead
         other.kv.put(b"a", b"2")
         monkeypatch.setattr(members, "digest", lambda store, timestamp: (
-            digest(other.store, 0) if store is nodes[2].home.database.store else digest(store, timestamp)))
+            digest(other.store, 0) if store is nodes[2].host.database.store else digest(store, timestamp)))
         done = CliRunner().invoke(app, ["cluster", "verify", nodes[1].address])
     assert done.exit_code == 1 and done.output.count("something else") == 1, done.output
 
 
 def test_reads_that_may_be_a_little_old_ask_nobody(nodes: list[Nearby]) -> None:
-    member: Any = nodes[1].home.member
+    member: Any = nodes[1].host.member
     asked = []
     catch_up = member.transactions.catch_up
     member.transactions.catch_up = lambda *timeout_s: (asked.append(1), catch_up(*timeout_s))
@@ -239,7 +239,7 @@ def test_real_damage_names_the_file_and_the_way_out(nodes: list[Nearby], tmp_pat
 def test_a_node_without_a_majority_is_alive_but_not_ready(nodes: list[Nearby]) -> None:
     """A node without a majority is alive, so nobody kills it, and gets no requests."""
     async def ask() -> list[int]:
-        transport = httpx.ASGITransport(application(nodes[2].home.database, home=nodes[2].home))
+        transport = httpx.ASGITransport(application(nodes[2].host.database, host=nodes[2].host))
         async with httpx.AsyncClient(transport=transport, base_url="http://localhost") as client:
             return [(await client.get(path)).status_code for path in ("/health", "/ready")]
 

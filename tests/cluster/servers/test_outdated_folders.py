@@ -119,7 +119,7 @@ def test_only_a_node_that_has_its_key_and_its_addresses_stops_a_server(tmp_path:
     for name in ("a", "other"):
         (tmp_path / name).mkdir(exist_ok=True)
         keys.add(tmp_path / name, "ops", Role.ADMIN)
-    peer = alone.home._addresses.peer
+    peer = alone.host._addresses.peer
 
     def claim(folder: str, peer: str) -> None:
         locations = [Location(1, "", peer, alone.address, ""), Location(2, "", "127.0.0.1:2", "127.0.0.1:1", "")]
@@ -129,9 +129,9 @@ def test_only_a_node_that_has_its_key_and_its_addresses_stops_a_server(tmp_path:
     for folder, address, error in [("other", peer, Unauthorized), ("a", "127.0.0.1:3", InvalidArgument)]:
         with pytest.raises(error):
             claim(folder, address)
-        alone.home.require()
+        alone.host.require()
     with pytest.raises(phantomdb.PhantomError):
         claim("a", peer)
-    assert isinstance(alone.home.failure, NodeOutdated)
+    assert isinstance(alone.host.failure, NodeOutdated)
     with pytest.raises(NotLeader):
-        alone.home.require()
+        alone.host.require()

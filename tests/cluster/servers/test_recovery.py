@@ -17,7 +17,7 @@ from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 def test_a_last_survivor_continues_alone(nodes: list[Nearby], tmp_path: Path) -> None:
     with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db:
         db.kv.put(b"a", b"1")
-        eventually(lambda: nodes[1].home.database.kv.get(b"a"))
+        eventually(lambda: nodes[1].host.database.kv.get(b"a"))
     folder = str(tmp_path / "2")
     with pytest.raises(DatabaseLocked):
         recovery.look(folder)

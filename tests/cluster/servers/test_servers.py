@@ -22,7 +22,7 @@ from phantomdb.client.errors import Unauthorized
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import InvalidArgument, NodeFolder
 from phantomdb.core.roles import Role
-from phantomdb.server.cluster import home as homes
+from phantomdb.server.cluster import database_host
 from phantomdb.server.keys import add
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.gate import public_of
@@ -150,7 +150,7 @@ def test_nodes_join_hand_over_and_leave_by_commands(tmp_path: Path, capfd: pytes
 
 def test_nodes_of_several_machines_encrypt_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As if 127.0.0.1 were an address of the network."""
-    monkeypatch.setattr(homes, "is_near", lambda _address: False)
+    monkeypatch.setattr(database_host, "is_near", lambda _address: False)
     (tmp_path / "1").mkdir()
     key = add(tmp_path / "1", "ops", Role.ADMIN)
     nodes = [Nearby(tmp_path / "1")]
@@ -161,12 +161,12 @@ def test_nodes_of_several_machines_encrypt_all(tmp_path: Path, monkeypatch: pyte
         with pytest.raises(Unauthorized):
             ask(nodes_at(nodes[0].address), "invite")
         nodes.append(Nearby(tmp_path / "2", url(nodes[0])))
-        members = [node.home.member for node in nodes]
+        members = [node.host.member for node in nodes]
         assert members[0] and members[1] and members[0].identity.keys == tuple(members[1].identity.keys or ())
         assert all(os.stat(tmp_path / name).st_mode & 0o777 == 0o600 for name in ("1/NODE", "2/NODE", "2/server.key"))
         with phantomdb.connect(url(nodes[1])) as db:         # with the same keys, and on to the leader
             db.kv.put(b"a", b"1")
-            eventually(lambda: nodes[1].home.database.kv.get(b"a") == b"1")
+            eventually(lambda: nodes[1].host.database.kv.get(b"a") == b"1")
     finally:
         for node in reversed(nodes):
             node.close()
@@ -175,13 +175,13 @@ def test_nodes_of_several_machines_encrypt_all(tmp_path: Path, monkeypatch: pyte
 def test_what_others_could_not_reach_or_would_get_in_clear_is_refused() -> None:
     for address in ("0.0.0.0:8644", "[::]:8644"):
         with pytest.raises(InvalidArgument, match="--host"):
-            homes.require_peer(address)
+            database_host.require_peer(address)
     with pytest.raises(InvalidArgument, match="do not encrypt"):
-        homes.require_same(False, None)
+        database_host.require_same(False, None)
     with pytest.raises(InvalidArgument, match="cannot reach this one"):
-        homes.require_same(True, ("public", "secret"))
-    assert homes.is_near("127.0.0.1:1") and homes.is_near("[::1]:1")
-    assert not homes.is_near("db.example:1") and not homes.is_near("127.0.0.1.example:1")
+        database_host.require_same(True, ("public", "secret"))
+    assert database_host.is_near("127.0.0.1:1") and database_host.is_near("[::1]:1")
+    assert not database_host.is_near("db.example:1") and not database_host.is_near("127.0.0.1.example:1")
 
 
 def test_without_lease_reads_the_leader_asks_a_majority_for_each_read(tmp_path: Path) -> None:
@@ -190,7 +190,7 @@ def test_without_lease_reads_the_leader_asks_a_majority_for_each_read(tmp_path: 
     try:
         others += [Nearby(tmp_path / name, first.address) for name in "23"]
         eventually(lambda: are_equal(first, 3))
-        follower = others[0].home.member.node
+        follower = others[0].host.member.node
         with phantomdb.connect(first.url) as db:
             db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
             with db.transaction(isolation="read committed") as txn:

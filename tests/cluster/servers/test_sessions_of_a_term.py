@@ -43,7 +43,7 @@ def test_transactions_are_lost_though_their_leader_returns(nodes: list[Nearby], 
 
 @pytest.mark.parametrize("text", ["SELECT pg_advisory_lock(7)", "CREATE TEMPORARY TABLE mine (n integer)"])
 def test_a_session_learns_what_it_has_lost(nodes: list[Nearby], db: Any, text: str) -> None:
-    for _ in range(3):                                       # so that it takes the quick path
+    for _ in range(3):                                       # so that it takes the fast path
         db.sql("SELECT * FROM item WHERE id = ?", [1])
     db.sql(text)
     lead(nodes, 2, 1)
@@ -62,7 +62,7 @@ def test_a_call_that_waits_for_a_lock_goes_on_at_the_next_leader(nodes: list[Nea
     db.sql("SELECT pg_advisory_lock(7)")
     with ThreadPoolExecutor() as threads:
         waiting = threads.submit(db.sql, "SELECT pg_advisory_xact_lock(7); INSERT INTO item VALUES (1)")
-        eventually(lambda: nodes[0].home.member.term.part(AdvisoryLocks)._waiting)
+        eventually(lambda: nodes[0].host.member.term.part(AdvisoryLocks)._waiting)
         lead(nodes, 2)
         assert waiting.result(60).row_count == 1
 
@@ -70,7 +70,7 @@ def test_a_call_that_waits_for_a_lock_goes_on_at_the_next_leader(nodes: list[Nea
 def test_a_commit_at_a_leader_that_is_cut_off_takes_effect_once(nodes: list[Nearby], db: Any,
                                                                 monkeypatch: pytest.MonkeyPatch) -> None:
     """The others get the entry, and the leader hears nothing more of them."""
-    transport = nodes[0].home.member.node.transport
+    transport = nodes[0].host.member.node.transport
     receive = transport.receive
     monkeypatch.setattr(transport, "there", set)
     for _ in range(3):
@@ -84,4 +84,4 @@ def test_the_next_leader_removes_expired_rows(nodes: list[Nearby], db: Any) -> N
     db.collection("event").create_index("at", expireAfterSeconds=3600)
     db.collection("event").insert_one({"at": datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)})
     lead(nodes, 2)
-    eventually(lambda: nodes[1].home.database.stats()["expired_rows_removed"] == 1)
+    eventually(lambda: nodes[1].host.database.stats()["expired_rows_removed"] == 1)

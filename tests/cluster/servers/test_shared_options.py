@@ -9,7 +9,7 @@ from tests.support.cluster.servers import Nearby, are_equal, eventually
 
 
 def have(nodes: list[Nearby], **options: object) -> bool:
-    return all(getattr(node.home.database.options, name) == value for node in nodes for name, value in options.items())
+    return all(getattr(node.host.database.options, name) == value for node in nodes for name, value in options.items())
 
 
 def test_an_option_named_at_one_node_holds_on_all(tmp_path: Path) -> None:
@@ -22,7 +22,7 @@ def test_an_option_named_at_one_node_holds_on_all(tmp_path: Path) -> None:
         nodes[1].close()
         nodes[1] = stack.enter_context(closing(Nearby(tmp_path / "b", retention_s=3600)))
         eventually(lambda: have(nodes, retention_s=3600, level_ratio=5))
-        nodes[2].home.database.checkpoint(tmp_path / "backup")
+        nodes[2].host.database.checkpoint(tmp_path / "backup")
     for name in ("a", "c", "backup"):
         with phantomdb.open(tmp_path / name, read_only=True) as db:
             assert (db.options.retention_s, db.options.level_ratio) == (3600, 5)

@@ -50,7 +50,7 @@ class Client:
     def __init__(self, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
         leader = status(cluster.any)["leader"]
         self.leader, self.node = cluster.nodes[leader], cluster.nodes[leader % 3 + 1]
-        self.db, self._monkeypatch = self.leader.home.database, monkeypatch
+        self.db, self._monkeypatch = self.leader.host.database, monkeypatch
         self.db.sql(TABLES)
         self.session, self._numbers = os.urandom(16), count(1)
         self._raw = Raw(self.node, session=self.session, resumes=False, unreachable=[])
@@ -76,12 +76,12 @@ class Client:
         return self.call("run", 0, [self.key, kind])
 
     def rows(self) -> list[tuple[Any, ...]]:
-        self.leader.home.member.transactions.catch_up()
+        self.leader.host.member.transactions.catch_up()
         return list(self.db.sql("SELECT price FROM item WHERE id = ?", [self.key]).fetchall())
 
     def fall_behind(self) -> None:
         """The node gets no entries of the root until it has run its next statement, or has turned it down."""
-        root, patch = self.node.home.member.node.root, self._monkeypatch
+        root, patch = self.node.host.member.node.root, self._monkeypatch
         step, has_run = root.step, threading.Event()
 
         def hold_back(message: AnyMessage) -> None:
@@ -153,14 +153,14 @@ def group_leader(cluster: Cluster) -> tuple[Nearby, int]:
     """A node, and a group that it leads."""
     return eventually(lambda: next((
         (node, leadership.group) for node in cluster.nodes.values()
-        for leadership in list(node.home.member.transactions.agent.leaderships.by_group.values())
+        for leadership in list(node.host.member.transactions.agent.leaderships.by_group.values())
         if leadership.group != ROOT and leadership.ready.is_done), None))
 
 
 def test_a_local_commit_fails_when_the_leader_of_the_root_changes(cluster: Cluster) -> None:
     """The locks that it has respected were that leader's."""
     node, group = group_leader(cluster)
-    member, engine = node.home.member, node.home.database.store.engine
+    member, engine = node.host.member, node.host.database.store.engine
     commits = LocalCommits(member.transactions.agent, member.transactions.submit)
     outcomes, key = SimpleQueue[PhantomError | None](), b"late" + bytes((group,))
     member.transactions.catch_up()
@@ -177,14 +177,14 @@ def test_a_local_commit_fails_when_the_leader_of_the_root_changes(cluster: Clust
 
 def test_a_batch_shares_its_rounds_and_may_outgrow_a_room(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     node, group = group_leader(cluster)
-    transactions, engine = node.home.member.transactions, node.home.database.store.engine
+    transactions, engine = node.host.member.transactions, node.host.database.store.engine
     commits, outcomes = LocalCommits(transactions.agent, transactions.submit), SimpleQueue[PhantomError | None]()
     rounds: list[int] = []
     committed = Leadership.committed
     monkeypatch.setattr(Leadership, "committed", lambda leadership, index: (
         rounds.append(leadership.group), committed(leadership, index))[1])
     keys = [b"batch%d" % number + bytes((group,)) for number in range(700)]
-    node.home.member.require()
+    node.host.member.require()
     for key in keys:
         core = TransactionCore(engine, True, 0, 1 << 20)
         TransactionKeySpace(core, SPREAD_PREFIX).put(key, b"")
@@ -236,7 +236,7 @@ def count_under(faults: list[Callable[[], object]], url: str) -> None:
 @pytest.mark.long
 def test_each_increment_counts_once_while_leaders_hand_over(three: Cluster) -> None:
     spread(three.any)
-    count_under([*(node.home.member.node.hand_over for node in three.nodes.values()),
+    count_under([*(node.host.member.node.hand_over for node in three.nodes.values()),
                  lambda: eventually(lambda: ask(nodes_at(three.any.address), "transfer", None))],
                 f"phantomdb://{three.any.address}")
 

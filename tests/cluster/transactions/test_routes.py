@@ -130,7 +130,7 @@ def test_a_session_keeps_what_its_statements_leave(db: Any) -> None:
 def test_a_client_follows_the_leaders_of_groups(cluster: list[Nearby], db: Any, trips: list[object]) -> None:
     db.sql("CREATE TABLE item (id bigint PRIMARY KEY) PARTITION BY HASH (id)")
     until_routed(trips, lambda n: db.sql("SELECT * FROM item WHERE id = ?", [n]))
-    for replica in list(cluster[2].home.member.node.replicas.values()):
+    for replica in list(cluster[2].host.member.node.replicas.values()):
         if replica.group >= 0 and replica.is_leading:
             replica.call(lambda raft, now: raft.transfer(0, now))
     ask(nodes_at(cluster[0].address), "transfer", None)

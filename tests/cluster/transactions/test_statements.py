@@ -56,12 +56,12 @@ def connect(node: Nearby) -> Any:
 
 def inside(node: Nearby) -> Any:
     """The node's own database, as a call of a client finds it."""
-    eventually(node.home.member.require)
-    return node.home.database
+    eventually(node.host.member.require)
+    return node.host.database
 
 
 def follower(nodes: list[Nearby]) -> Nearby:
-    return next(node for node in nodes if not node.home.member.leads)
+    return next(node for node in nodes if not node.host.member.leads)
 
 
 def total(db: Any, moment: str = "") -> int:
@@ -74,7 +74,7 @@ def unanswered(nodes: list[Nearby], method: Method[Any, Any]) -> Iterator[list[i
     askers: list[int] = []
     with ExitStack() as stack:
         for node in nodes:
-            transactions, gate = node.home.member.transactions, Future[None]()
+            transactions, gate = node.host.member.transactions, Future[None]()
             _, handler = transactions.agent.requests._handlers[method.name]
 
             async def later(asker: int, request: object, handler: Any = handler, gate: Future[None] = gate,
@@ -162,7 +162,7 @@ def test_a_cancelled_commit_is_not_called_failed(cluster: list[Nearby], monkeypa
 
 
 def test_a_child_process_waits_for_no_loop(cluster: list[Nearby]) -> None:
-    db, transactions = inside(cluster[1]), cluster[1].home.member.transactions
+    db, transactions = inside(cluster[1]), cluster[1].host.member.transactions
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
         child = os.fork()
     if child == 0:
@@ -211,13 +211,13 @@ def test_a_group_without_a_majority_stops_its_own_rows_only(tmp_path: Path) -> N
         own.sql("CREATE TABLE plain (id integer PRIMARY KEY); CREATE COLLECTION notes PARTITION BY HASH (_id)")
         live, changes, spread_changes = own.live("TABLE plain"), own.changes(["plain"]), own.changes(["account"])
         assert live.next(PATIENCE_S).rows == []
-        groups = nodes[0].home.member.groups.map.groups
+        groups = nodes[0].host.member.groups.map.groups
         gone = next(group for group in groups if 1 not in group.nodes).nodes[:2]
         down = {group.number for group in groups if {*gone} <= {*group.nodes}}
         for number in gone:
             nodes[number - 1].close()
-        eventually(nodes[0].home.member.require)
-        agents = [node.home.member.transactions.agent for number, node in enumerate(nodes, 1) if number not in gone]
+        eventually(nodes[0].host.member.require)
+        agents = [node.host.member.transactions.agent for number, node in enumerate(nodes, 1) if number not in gone]
         until(lambda: not any(down & {*agent.leaderships.by_group} for agent in agents))     # or a commit is unknown
         errors = [error for error in threads.map(error_of, range(1, ROWS + 1)) if error]
         assert 0 < len(errors) < ROWS
@@ -290,7 +290,7 @@ def test_definitions_get_through_steady_writes(cluster: list[Nearby], monkeypatc
         for text in ("CREATE INDEX ON busy (n)", "ALTER TABLE busy ADD CHECK (n >= 0)",
                      "SELECT 1; ALTER TABLE busy ALTER n SET NOT NULL"):
             attempts.clear()
-            eventually(cluster[2].home.member.require)
+            eventually(cluster[2].host.member.require)
             db.sql(text)
             assert len(attempts) > 1
     (count,) = db.sql("SELECT n FROM busy WHERE id = 1").fetchone()

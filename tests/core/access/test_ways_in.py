@@ -34,7 +34,7 @@ def address(server: Server) -> str:
 
 def test_a_key_with_a_role_obeys_its_rules_in_each_protocol(server: Server) -> None:
     http, node, mongo = (server.client(kind, "member") for kind in (Http, Node, Mongo))
-    for _ in range(4):                                       # the server learns quick ways for repeated statements
+    for _ in range(4):                                       # the server learns fast paths for repeated statements
         assert http.sql("SELECT id FROM note ORDER BY id")["rows"] == [[1], [3]]
         assert mongo.command(find="note", filter={"id": {"$gt": 1}})["cursor"]["firstBatch"] == [
             {"_id": 3, "id": 3, "owner": "ada", "title": "3"}]

@@ -178,7 +178,7 @@ def test_all_subscribers_of_one_query_end_with_its_rows(kept: phantomdb.Database
                 del shown[queries[number % len(queries)]]
             case "define":
                 kept.sql(f"ALTER TABLE item ALTER COLUMN b SET DEFAULT '{number}'")
-    kept.queries.live.settle()
+    kept.queries.live.catch_up()
     for query in shown:
         take(query)
         query.close()
@@ -196,7 +196,7 @@ def test_equal_queries_run_once(kept: phantomdb.Database, monkeypatch: pytest.Mo
     assert len({id(query._take()) for query in equal}) == len(runs) == 1
     for number in range(3):
         kept.sql("INSERT INTO item VALUES (?, 2, '')", (number,))
-        kept.queries.live.settle()
+        kept.queries.live.catch_up()
         updates = [query._take() for query in equal]
         assert updates[0].steps == (("added", number, None, (number, 2)),)
         assert len({id(update) for update in updates}) == 1 and len(runs) == number + 2

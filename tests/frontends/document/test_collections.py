@@ -467,7 +467,7 @@ def test_a_collection_has_pymongos_attributes(db: phantomdb.Database) -> None:
     assert [document["_id"] for document in letters.find().sort("$natural", -1)] == ["c", "b", "a"]
 
 
-def test_the_first_of_many_documents_go_the_quick_way(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_first_of_many_documents_go_the_fast_path(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(RowDocuments, "insert")
     numbers = db.collection("number")
     assert len(numbers.insert_many([{"_id": i} for i in range(1000)]).inserted_ids) == 1000

@@ -418,7 +418,7 @@ def test_a_client_connects_by_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
                     "-keyout", secret, "-out", certificate, "-subj", "/CN=test", "-addext", names],
                    check=True, capture_output=True)
     key = add(tmp_path, "ada", Role.WRITER)
-    monkeypatch.setattr(gate, "is_far", lambda connection: connection.getsockname()[0] == "127.0.0.2")
+    monkeypatch.setattr(gate, "is_remote", lambda connection: connection.getsockname()[0] == "127.0.0.2")
     with ExitStack() as stack:
         database = stack.enter_context(phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none"))
         listeners = [stack.enter_context(socket.create_server((host, 0))) for host in ("127.0.0.1", "127.0.0.2")]

@@ -85,7 +85,7 @@ def test_nothing_but_a_proof_gets_in(db: phantomdb.Database, tmp_path: Path, mes
 def test_other_machines_need_tls(db: phantomdb.Database, tmp_path: Path, certificate: tuple[Path, Path],
                                  monkeypatch: pytest.MonkeyPatch) -> None:
     key = keys.add(tmp_path, "ada", Role.ADMIN)
-    monkeypatch.setattr(gate, "is_far", lambda _connection: True)
+    monkeypatch.setattr(gate, "is_remote", lambda _connection: True)
     with served(db, keys=keys.KeyRing(tmp_path / keys.FILE_NAME), tls=tls_context(*certificate)) as port:
         assert "needs TLS" in user_of(port, password=key, sslmode="disable")
         with psycopg.connect(host="127.0.0.1", port=port, dbname="main", password=key, sslmode="verify-full",

@@ -69,7 +69,7 @@ def test_a_commit_between_reading_and_watching_a_link_is_seen(db: phantomdb.Data
     def late(result: LiveResult) -> None:
         monkeypatch.undo()
         db.sql("UPDATE note SET owner = 4 WHERE id = 2")     # not yet watched, and it leads to another person
-        db.queries.live.settle()
+        db.queries.live.catch_up()
         register(result)
 
     monkeypatch.setattr(LiveResult, "_register", late)

@@ -13,7 +13,7 @@ from typing import Any
 from phantomdb.client.cluster import ask, nodes_at
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.options import Options
-from phantomdb.server.cluster.home import Addresses, Home
+from phantomdb.server.cluster.database_host import Addresses, DatabaseHost
 from phantomdb.server.keys import FILE_NAME, KeyRing
 from phantomdb.server.listening import listen, reserve
 from phantomdb.server.node.gate import SECRET_FILE, secret_of
@@ -59,7 +59,7 @@ class Nearby:
         self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
         try:
             addresses = Addresses(f"127.0.0.1:{self._peer.getsockname()[1]}", self.address, "http://none")
-            self.home = Home(folder, Options(**options), addresses, folder, join)
+            self.host = DatabaseHost(folder, Options(**options), addresses, folder, join)
         except BaseException:
             self._close_sockets()
             raise
@@ -69,12 +69,12 @@ class Nearby:
         self._thread.start()
 
     def _serve(self) -> None:
-        while not self._end.is_set() and self.home.failure is None:
-            moves, stop = self.home.moves, threading.Event()
-            with self.home.serving() as database:
-                node = NodeServer(database, [self._listener], KeyRing(self._folder / FILE_NAME), self.secret, self.home)
+        while not self._end.is_set() and self.host.failure is None:
+            moves, stop = self.host.moves, threading.Event()
+            with self.host.serving() as database:
+                node = NodeServer(database, [self._listener], KeyRing(self._folder / FILE_NAME), self.secret, self.host)
                 node.start()
-                self.home.stop_with(stop.set, moves)
+                self.host.stop_with(stop.set, moves)
                 while not (stop.wait(0.05) or self._end.is_set()):
                     pass
                 node.close()
@@ -86,7 +86,7 @@ class Nearby:
         if not self._end.is_set():
             self._end.set()
             self._thread.join()
-            self.home.close()
+            self.host.close()
             self._close_sockets()
 
     def _close_sockets(self) -> None:

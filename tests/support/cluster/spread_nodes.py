@@ -68,7 +68,7 @@ class Cluster:
             for digests in compared_groups(self.any.address).values())
 
     def groups(self, number: int) -> Groups:
-        return self.nodes[number].home.member.groups
+        return self.nodes[number].host.member.groups
 
     def replicas(self, group: int) -> list[LocalReplica]:
         return [replica for number in self.nodes if (replica := self.groups(number).replica(group))]

@@ -58,7 +58,7 @@ class Node:
         return answer
 
     def settle(self) -> None:
-        for answer, error in self.log.replica.settled():
+        for answer, error in self.log.replica.take_outcomes():
             answer.set_result(None) if error is None else answer.set_exception(error)
 
     def write(self, *pairs: tuple[bytes, bytes | None]) -> int:

@@ -35,5 +35,5 @@ cdef void quorum_free(Quorum *quorum) noexcept nogil                   # nobody 
 # Returns 0 once the commit is on the disks of a majority, which need not include this node; otherwise its status.
 cdef int quorum_wait(Quorum *quorum, Log *log, uint64_t index, uint64_t end_lsn) noexcept nogil
 # Wakes the waiters whose index is in (after, until], with this outcome.
-cdef void quorum_settle(Quorum *quorum, uint64_t after, uint64_t until, int outcome) noexcept nogil
+cdef void quorum_resolve(Quorum *quorum, uint64_t after, uint64_t until, int outcome) noexcept nogil
 cdef uint32_t quorum_waiting(Quorum *quorum) noexcept nogil            # the number of waiters

@@ -82,7 +82,7 @@ cdef int quorum_wait(Quorum *quorum, Log *log, uint64_t index, uint64_t end_lsn)
     return 0 if waiter.outcome == 0 else fail(waiter.outcome, NULL, NULL, <uint64_t> NO_OFFSET)
 
 
-cdef void quorum_settle(Quorum *quorum, uint64_t after, uint64_t until, int outcome) noexcept nogil:
+cdef void quorum_resolve(Quorum *quorum, uint64_t after, uint64_t until, int outcome) noexcept nogil:
     cdef Waiter *waiter
     mutex_lock(&quorum.mutex)
     if outcome == 0 and until > quorum.committed:

@@ -19,7 +19,7 @@ from ..log.reader cimport LogCursor, log_cursor_close, log_cursor_next, log_curs
 from ..log.segments cimport segment_grain, segments_lock, segments_prepare, segments_unlock
 from ..memtable.memtable cimport memtable_entry_bytes
 from ..platform cimport get_u64, load_u32, load_u64, mutex_lock, mutex_unlock, put_u64, sleep_us, store_u32
-from .quorum cimport quorum_settle, quorum_waiting
+from .quorum cimport quorum_resolve, quorum_waiting
 from ..status cimport FAILED, FEED_LOST, NO_OFFSET, NOT_LEADER, fail
 from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
 from .take_back cimport take_back
@@ -184,5 +184,5 @@ cdef int replica_cut(Engine engine, uint64_t after, uint64_t last_mark, uint64_t
     log_cursor_close(cursor)
     mutex_unlock(&engine.commit_mutex)
     if status == 0:
-        quorum_settle(engine.quorum, after, ALL, NOT_LEADER)
+        quorum_resolve(engine.quorum, after, ALL, NOT_LEADER)
     return status

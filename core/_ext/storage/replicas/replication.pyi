@@ -55,7 +55,7 @@ class Replica:
     def expire(self) -> None:
         """Reports an unknown outcome for the commits that have waited too long for a majority, and for all of them soon
         after a step-down: only the next leader knows what became of them. Call it periodically."""
-    def settled(self) -> list[tuple[Any, PhantomError | None]]:
+    def take_outcomes(self) -> list[tuple[Any, PhantomError | None]]:
         """(token from expect(), None or the commit's error) for each new outcome."""
     def append_mark(self, index: int, mark: bytes) -> None:
         """Appends another node's mark."""

@@ -27,7 +27,7 @@ from ..log.writer cimport log_current_segment, log_durable_lsn, log_end_lsn, log
 from ..log.reader cimport LogCursor, log_cursor_close
 from ..platform cimport (add_u32, condition_broadcast, condition_wait_ms, full_fence, get_u64, load_u32, load_u64,
                          monotonic_ns, mutex_lock, mutex_unlock, sleep_us, store_u32, store_u64, sub_u32)
-from .quorum cimport OPEN, quorum_new, quorum_settle
+from .quorum cimport OPEN, quorum_new, quorum_resolve
 from .replica_log cimport (replica_append, replica_append_mark, replica_check, replica_cut, replica_enter,
                            replica_find, replica_is_behind, replica_last, replica_next, replica_reserve)
 from ..status cimport BUSY, CLOSED, COMMIT_UNKNOWN, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail, raise_status
@@ -309,7 +309,7 @@ cdef class Replica:
         after a step-down: only the next leader knows what became of them. Call it periodically."""
         if not self.engine.quorum.leads and self.grace_until_ns < monotonic_ns():
             with nogil:
-                quorum_settle(self.engine.quorum, 0, ALL, COMMIT_UNKNOWN)
+                quorum_resolve(self.engine.quorum, 0, ALL, COMMIT_UNKNOWN)
             self.settle(0, ALL, COMMIT_UNKNOWN)
         elif self.expected and max(self.expected[0][1], self.prolonged_until) < monotonic_ns():
             self.settle(0, self.expected[0][0], COMMIT_UNKNOWN)
@@ -319,9 +319,9 @@ cdef class Replica:
         cdef Engine engine = self.engine
         self.prolonged_until = monotonic_ns() + engine.quorum.timeout_ms * 1000000
         with nogil:
-            quorum_settle(engine.quorum, 0, ALL, OPEN)
+            quorum_resolve(engine.quorum, 0, ALL, OPEN)
 
-    def settled(self):
+    def take_outcomes(self):
         """(token from expect(), None or the commit's error) for each new outcome."""
         outcomes, self.outcomes = self.outcomes, []
         return outcomes
@@ -562,7 +562,7 @@ cdef class Replica:
             self.has_ended = True
         self.engine.quorum.timeout_ms = 0
         with nogil:
-            quorum_settle(self.engine.quorum, 0, ALL, COMMIT_UNKNOWN)
+            quorum_resolve(self.engine.quorum, 0, ALL, COMMIT_UNKNOWN)
         self.settle(0, ALL, COMMIT_UNKNOWN)
 
     def commit(self, uint64_t index):
@@ -575,7 +575,7 @@ cdef class Replica:
             if ts > engine.visible_ts:
                 store_u64(&engine.visible_ts, ts)
             mutex_unlock(&engine.snapshot_mutex)
-            quorum_settle(engine.quorum, 0, index, 0)
+            quorum_resolve(engine.quorum, 0, index, 0)
             withheld = load_u64(&engine.quorum.withheld)
             if withheld and withheld <= ts:
                 store_u64(&engine.quorum.withheld, 0)

@@ -46,8 +46,8 @@ from .write_set cimport (write_set_add, write_set_clear, write_set_count, write_
                          write_set_tombstones)
 
 cdef enum:
-    QUICK_BYTES = 2048
-    QUICK_KEYS = 16
+    FAST_BYTES = 2048
+    FAST_KEYS = 16
 
 cdef object _closed_error = None     # core/transactions.py sets the class for a transaction that has ended
 
@@ -323,7 +323,7 @@ cdef class TransactionCore:
     cdef int log_quickly(self, uint64_t *end_lsn) noexcept nogil:
         """Commits a small transaction with the GIL, which is faster than releasing and reacquiring it. It must not
         wait, even for a file, because the threads that it would wait for may need the GIL."""
-        if (self.writes.payload_size > QUICK_BYTES or read_set_key_count(self.reads) > QUICK_KEYS
+        if (self.writes.payload_size > FAST_BYTES or read_set_key_count(self.reads) > FAST_KEYS
                 or read_set_range_count(self.reads) or self.writes.has_range_deletes):
             return BUSY
         return self.log_writes(False, end_lsn)

@@ -83,7 +83,7 @@ def seen(groups: Groups, known: GroupMap) -> Balance:
     moves = [move for group in known.groups for move in _moves(groups, group, view)]
     handing_over = sum(
         groups.leader(group.number) != group.leader and group.leader in map(node_of, view.sound(group))
-        for group in known.groups if view.is_settled(group))
+        for group in known.groups if view.is_stable(group))
     splits = [Split(group.parent, group.number, "electing") if group.is_new else
               Split(group.number, group.number + group.trees // 2, "waiting")
               for group in known.groups if group.is_new or group.is_splitting]

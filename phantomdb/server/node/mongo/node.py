@@ -36,7 +36,7 @@ class WireNode:
 
     @property
     def _member(self) -> Member | None:
-        return None if self._server.home is None else self._server.home.member
+        return None if self._server.host is None else self._server.host.member
 
     @property
     def has_keys(self) -> bool:
@@ -52,8 +52,8 @@ class WireNode:
                         replica == member.replica, term, len(raft.members.voters) // 2 + 1)
 
     def require(self, *, reads_anywhere: bool) -> None:
-        if self._server.home is not None:
-            self._server.home.require(reads_anywhere=reads_anywhere)
+        if self._server.host is not None:
+            self._server.host.require(reads_anywhere=reads_anywhere)
 
     def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
         member = self._member
@@ -84,7 +84,7 @@ class WireNode:
             client.origin.is_trusted or self._server.admission.keys.knows(client.caller))
         answer = work() if is_known and (replica is None or replica.strict_ts()) else None
         if answer is not None:
-            client.note_quick(1)
+            client.note_fast_calls(1)
         return answer
 
     def open_transaction(self) -> Callable[[], None]:

@@ -63,7 +63,7 @@ class WirePeer(Sender):
         self._is_hosted = hasattr(plugin, "converse")
         limits = admission.programs if plugin is None or self._is_hosted else admission.plugins
         self.client = Client(admission, limits, "mongodb" if plugin is None else plugin.name, origin, self.hang_up)
-        self._quick_count = self._counted = 0                # answers without a thread, and how many the counters have
+        self._fast_count = self._counted = 0                 # answers without a thread, and how many the counters have
         self._conversation: Conversation | None = None       # created with the first bytes
         self._is_admitted = False
         # The mutex guards what is below, too.
@@ -121,12 +121,12 @@ class WirePeer(Sender):
         """Lets the conversation send what it has. Any thread may call this."""
         self.receive(b"")
 
-    def count_quick_calls(self) -> None:
+    def count_fast_calls(self) -> None:
         """Any thread may call this."""
         with self._mutex:
-            count, self._counted = self._quick_count - self._counted, self._quick_count
+            count, self._counted = self._fast_count - self._counted, self._fast_count
         if count:
-            self.client.note_quick(count)
+            self.client.note_fast_calls(count)
 
     def flush(self) -> None:
         super().flush()
@@ -153,7 +153,7 @@ class WirePeer(Sender):
         if is_running and self._conversation is not None:
             self._conversation.interrupt()
         self.connection.close()
-        self.count_quick_calls()
+        self.count_fast_calls()
         self.client.close()
         if not is_running:
             self._server.submit(self._close)

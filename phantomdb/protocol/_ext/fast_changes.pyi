@@ -4,12 +4,12 @@ from typing import Any, TypeAlias
 
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.messagepack import Codec
-from phantomdb.protocol._ext.quick_answers import QuickAnswers
 
-_Begun: TypeAlias = tuple[tuple[int, int], tuple[QuickAnswers, Any, Any, bytes] | Callable[[Exception | None], None]]
+_Begun: TypeAlias = tuple[tuple[int, int], tuple[FastAnswers, Any, Any, bytes] | Callable[[Exception | None], None]]
 
-class QuickChanges:
+class FastChanges:
     """The changes of one connection. Each one that begins is added to `begun`, as ((index, end), (`answers`, `peer`,
     the call's number, the message that answers it)); `answers` is busy until it is answered.
 
@@ -17,7 +17,7 @@ class QuickChanges:
     """
 
     may_write: bool
-    def __init__(self, engine: Engine, answers: QuickAnswers, codec: Codec, peer: object, begun: list[_Begun],
+    def __init__(self, engine: Engine, answers: FastAnswers, codec: Codec, peer: object, begun: list[_Begun],
                  keys: int, receipts: int) -> None:
         """`keys`, `receipts`: the prefixes of their keyspaces."""
     def leave_receipts(self, identity: bytes, window: int, earlier_answers: dict[int, Any], fence_key: bytes | None,
@@ -27,9 +27,9 @@ class QuickChanges:
         `fence`."""
     def key_value(self, number: Any, method: str, key: bytes, value: bytes | None = None
                   ) -> tuple[str, bytes | None] | bool | None:
-        """get, put and delete, as a call of QuickAnswers."""
+        """get, put and delete, as a call of FastAnswers."""
     def begin(self, number: Any, transaction: TransactionCore, answer: tuple[Any, ...]) -> bool | None:
-        """Commits this transaction for a call, as a call of QuickAnswers; `answer`: the items after the call's number.
+        """Commits this transaction for a call, as a call of FastAnswers; `answer`: the items after the call's number.
         None: the transaction is rolled back."""
     def prepare(self, number: Any, transaction: TransactionCore, answer: tuple[Any, ...], tree: int) -> bytes | None:
         """For a transaction that the caller commits: writes its receipt to this tree of a group (-1: to the root), and

@@ -1,7 +1,7 @@
 """Statements that have run before in this session, and need none of the work of Parse, Bind and Describe again.
 
 The server's loop answers some of them itself, since a thread would cost several times as much as they do: reads and
-changes of a few rows, BEGIN, COMMIT and ROLLBACK. This module learns them; _ext/quick_queries.pyx runs them.
+changes of a few rows, BEGIN, COMMIT and ROLLBACK. This module learns them; _ext/fast_queries.pyx runs them.
 """
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.frontends.postgres._ext.quick_queries import Known, QuickQueries
+from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Portal, Prepared
 from phantomdb.plugin.fast import RunCounter
 from phantomdb.plugin.postgres import Shortcut, Statement, Statements
@@ -33,7 +33,7 @@ def _suspended(prepared: Prepared, description: Description, form: RowFormat, fo
     return portal
 
 
-class Quick(QuickQueries):
+class FastCalls(FastQueries):
     """Also has the unnamed statement, and those that it has been before (`parsed`, by the body of Parse).
     `answered` is called when an answer that has waited for its commit is sent."""
 

@@ -11,7 +11,7 @@ _Call: TypeAlias = Callable[..., tuple[Any, ...] | bool | None]
 class _Keys(Protocol):
     generation: int
 
-class QuickAnswers:
+class FastAnswers:
     """The fast path of one connection.
 
     is_ready            the learned statements are still valid, and nothing else is running

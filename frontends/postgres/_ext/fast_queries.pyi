@@ -20,7 +20,7 @@ class Known:
                  writer: RowWriter | None, head: bytes, tag: bytes, needs_context: bool, epoch: int) -> None: ...
     @property
     def epoch(self) -> int:
-        """It is valid while QuickQueries has the same."""
+        """It is valid while FastQueries has the same."""
 
 class Request:
     """A known statement with its values."""
@@ -29,7 +29,7 @@ class Request:
     def out(self) -> bytearray:
         """Its answer so far, in whole messages."""
 
-class QuickQueries:
+class FastQueries:
     """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `context` gives the
     settings with which values are converted. `commit_after` runs a change outside of a transaction."""
 

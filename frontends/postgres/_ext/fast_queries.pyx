@@ -99,7 +99,7 @@ cdef bint has_shape_of(list constants, Known known) except -1:
     return True
 
 
-cdef class QuickQueries:
+cdef class FastQueries:
     cdef object session, prepared_class, lift, context, commit_after
     cdef dict named, portals
     cdef public object unnamed

@@ -1,4 +1,4 @@
-"""The quick path: calls that the loop's thread runs itself. It answers at once, or when the commit is on disk.
+"""The fast path: calls that the loop's thread runs itself. It answers at once, or when the commit is on disk.
 
     a statement that has run before    a row or a few, also in a transaction; a change
     other calls                        a document by its _id, a key; the beginning and end of transactions
@@ -19,7 +19,7 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, VERSION_KEY
 from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
-from phantomdb.protocol._ext.quick_changes import QuickChanges
+from phantomdb.protocol._ext.fast_changes import FastChanges
 from phantomdb.protocol.answers import Done, Failure, Rows, Wire
 from phantomdb.protocol.errors import described
 from phantomdb.protocol.values import codec
@@ -28,7 +28,7 @@ from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.protocol._ext.quick_answers import QuickAnswers
+    from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.server.node.placement import Placement
     from phantomdb.server.node.server_state import ServerState
     from phantomdb.server.node.session_calls import SessionCalls
@@ -37,7 +37,7 @@ _CONTROL = frozenset(("BEGIN", "COMMIT", "ROLLBACK"))
 _CATALOG_VERSION = (bytes((CATALOG_PREFIX,)) + VERSION_KEY,)
 
 
-class QuickPeer(Protocol):
+class FastPeer(Protocol):
     """A connection, as far as begun commits are concerned."""
 
     def written(self, answer: list[Any]) -> bytes: ...
@@ -46,22 +46,22 @@ class QuickPeer(Protocol):
     def run_again(self, call: list[Any]) -> None: ...
 
 
-class QuickCalls:
-    """The quick path of one connection."""
+class FastCalls:
+    """The fast path of one connection."""
 
-    def __init__(self, calls: SessionCalls, answers: QuickAnswers, server: ServerState, peer: QuickPeer,
+    def __init__(self, calls: SessionCalls, answers: FastAnswers, server: ServerState, peer: FastPeer,
                  placement: Placement) -> None:
         self._calls, self._answers, self._across_nodes, self._peer = calls, answers, server.across_nodes, peer
         self._store, self._placement = calls.database.store, placement
-        self._changes = QuickChanges(self._store.engine, self._answers, codec, peer, server.changes.begun, KV_PREFIX,
+        self._changes = FastChanges(self._store.engine, self._answers, codec, peer, server.changes.begun, KV_PREFIX,
                                      RECEIPTS_PREFIX)
-        self._session: Any = None                            # the Receipts that quick changes write to
+        self._session: Any = None                            # the Receipts that fast changes write to
         self._scope: Any = None                              # the scope in which the statements were learned
         self._answers.calls = {
             "documents": self._documents, "kv": self._changes.key_value, "begin": self._begin, "commit": self._commit,
             "rollback": self._rollback, "mark": self._mark}
 
-    def settle(self) -> None:
+    def after_call(self) -> None:
         """After a call, update the state that decides how the next may be answered."""
         calls, answers = self._calls, self._answers
         session, inner = calls.session, calls.inner
@@ -87,7 +87,7 @@ class QuickCalls:
             transaction and transaction.is_holding)          # its statements may wait for locks
 
     def learn(self, number: int, text: str, parameters: object) -> None:
-        """Register a statement that has run, so that next time it may take the quick path."""
+        """Register a statement that has run, so that next time it may take the fast path."""
         if type(parameters) is not list:
             return
         fast: FastStatement | None = self._calls.sql.known(text, parameters)
@@ -181,7 +181,7 @@ class QuickCalls:
         if text == "BEGIN":                                  # it changes nothing else
             self._answers.is_inside, self._answers.state = True, self._calls.state
         else:
-            self.settle()
+            self.after_call()
         return Rows(None, None, None, result.tag, result.row_count, notices=list(map(str, self._calls.sql.notices)),
                     state=self._answers.state).wire()
 
@@ -220,7 +220,7 @@ class QuickCalls:
         return transaction is None or transaction.core.write_count > 0
 
     def _ended(self, answer: Done) -> Wire:
-        """The part of settle() that the end of a transaction by a call can change."""
+        """The part of after_call() that the end of a transaction by a call can change."""
         is_inside = self._answers.is_inside = self._calls.session.all_rows is not None
         self._calls.client.set_in_transaction(is_inside)
         return Done.status, answer.value

@@ -92,7 +92,7 @@ def test_nothing_takes_a_thread(db: phantomdb.Database, client: Wire, way: str, 
 
     if not db.stats()["shortcuts"]:
         pytest.skip("fast paths are off")
-    until(lambda: run_all() == {"quick": 11})                # a request may come while the last thread still tidies up
+    until(lambda: run_all() == {"fast": 11})                 # a request may come while the last thread still tidies up
 
 
 @each_way

@@ -42,7 +42,7 @@ cdef class _Statement:
     cdef bint is_early
 
 
-cdef class QuickAnswers:
+cdef class FastAnswers:
     def __init__(self, Frames frames not None, Codec codec not None, int handle, mutex, bytearray unsent not None,
                  waiting, put, keys):
         self.frames, self.codec, self.statements, self.calls = frames, codec, {}, {}

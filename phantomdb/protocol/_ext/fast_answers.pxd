@@ -3,7 +3,7 @@ from phantomdb.core._ext.values.scalars cimport Buffer
 from .messagepack cimport Codec
 from .zmtp cimport Frame, Frames
 
-cdef class QuickAnswers:
+cdef class FastAnswers:
     cdef Frames frames
     cdef Codec codec
     cdef public int handle

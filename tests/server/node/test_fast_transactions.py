@@ -1,4 +1,4 @@
-"""Transactions on one connection keep nothing of each other, whether the quick path or a thread has run them."""
+"""Transactions on one connection keep nothing of each other, whether the fast path or a thread has run them."""
 from __future__ import annotations
 
 from collections.abc import Iterator

@@ -24,7 +24,7 @@ from phantomdb.core._ext.storage.status cimport BUSY, CONFLICT, raise_status
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .messagepack cimport Codec, put_int, put_list
-from .quick_answers cimport QuickAnswers
+from .fast_answers cimport FastAnswers
 from .zmtp cimport begin_message, end_message
 
 cdef enum:
@@ -40,9 +40,9 @@ cdef inline int checked(int status) except -1:
     return raise_status(status) if status < 0 else 0
 
 
-cdef class QuickChanges:
+cdef class FastChanges:
     cdef Engine engine
-    cdef QuickAnswers answers
+    cdef FastAnswers answers
     cdef Codec codec
     cdef object peer
     cdef list begun
@@ -55,7 +55,7 @@ cdef class QuickChanges:
     cdef ReadSet *fence_reads        # that key alone
     cdef Payload payload
 
-    def __init__(self, Engine engine not None, QuickAnswers answers not None, Codec codec not None, peer,
+    def __init__(self, Engine engine not None, FastAnswers answers not None, Codec codec not None, peer,
                  list begun not None, uint8_t keys, uint8_t receipts):
         self.engine, self.answers, self.codec, self.peer, self.begun = engine, answers, codec, peer, begun
         self.keys, self.receipts = keys, receipts

@@ -81,7 +81,7 @@ def save_secret(file: Path, data: bytes) -> None:
         system.sync(target.fileno())
 
 
-class Home(ServedDatabase):
+class DatabaseHost(ServedDatabase):
     """Opens the database in `directory`: as a node if the folder is a node's or `join` names a cluster. Raises
     InvalidArgument and the errors of open()."""
 
@@ -164,7 +164,7 @@ class Home(ServedDatabase):
             self.member.close()
         self.database.close()
 
-    def __enter__(self) -> Home:
+    def __enter__(self) -> DatabaseHost:
         return self
 
     def __exit__(self, *_: object) -> None:
