@@ -21,6 +21,8 @@ from enum import StrEnum
 from itertools import count
 from typing import Any
 
+from msgspec import Struct
+
 from phantomdb.core._ext.values.field_path import EQUAL
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import BOOL, Type, Value
@@ -38,6 +40,10 @@ class Part:
 
     __slots__ = ("facts",)
     facts: Any
+
+    def __hash__(self: Any) -> int:
+        """In Python, so that a tree that is too deep raises RecursionError: Struct's would overflow the C stack."""
+        return Struct.__hash__(self)
 
 
 # -------------------------------------------------------------------- expressions

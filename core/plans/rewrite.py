@@ -23,7 +23,7 @@ U = TypeVar("U")
 _CLASSES = {name: known for name, known in vars(plan).items()
             if isinstance(known, type) and known.__module__ == plan.__name__ and issubclass(known, Struct)}
 # Most parts are of these. A look-up is quicker than isinstance(), which has to ask the metaclass of structs.
-_LEAVES = frozenset({plan.Column, plan.Literal, plan.Parameter})
+_LEAVES: frozenset[type] = frozenset({plan.Column, plan.Literal, plan.Parameter})
 
 
 class _PartNames(dict[type, tuple[str, ...]]):

@@ -66,3 +66,15 @@ def test_a_copy_is_equal_and_has_its_own_facts() -> None:
     for again in (copy.copy(call), copy.deepcopy(call)):
         assert repr(again) == repr(call)
         assert again in {call}
+
+
+@pytest.mark.parametrize(("leaf", "around"), [
+    (plan.TRUE, lambda part: plan.Call(BOOL, "not", (part,))),
+    (plan.Values((), ()), lambda part: plan.Filter(part, plan.TRUE))], ids=["expression", "node"])
+def test_a_very_deep_plan_raises_and_is_freed(leaf: plan.Part, around: Any) -> None:
+    one = other = leaf
+    for _ in range(200_000):
+        one, other = around(one), around(other)
+    for attempt in (hash, repr, other.__eq__):
+        with pytest.raises(RecursionError):
+            attempt(one)
