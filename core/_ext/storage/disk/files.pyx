@@ -283,7 +283,7 @@ cdef int file_allocate(FileHandle *file, uint64_t size) noexcept nogil:
 
 
 # btrfs, ZFS, bcachefs and NILFS take new space for each write, even to reserved blocks. When there is none, a write
-# through a mapping ends the process with SIGBUS, while pwrite returns an error. An unknown one (0) may be such: APFS is.
+# through a mapping ends the process with SIGBUS, while pwrite returns an error. An unknown one (0) may be APFS.
 cdef bint _copies_on_write(uint32_t file_system) noexcept nogil:
     return file_system in (0, <uint32_t> 0x9123683E, <uint32_t> 0x2FC12FC1, <uint32_t> 0xCA451A4E, <uint32_t> 0x3434)
 

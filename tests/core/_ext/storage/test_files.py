@@ -29,6 +29,7 @@ from phantomdb.core._ext.storage.disk.files import (
     maps_files_on,
 )
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.support.system import IS_PORTABLE
 from tests.support.paths import environment
 
 Place = tuple[FileSystem, str]       # a file system and an empty folder in it
@@ -154,7 +155,10 @@ def test_allocate_grows_and_never_shrinks(place: Place) -> None:
 def test_allocate_reserves_space(tmp_path: Path) -> None:
     with PosixFileSystem().open(tmp_path / "a", CREATE) as file:
         file.allocate(1 << 20)
-    assert os.stat(tmp_path / "a").st_blocks * 512 >= 1 << 20
+    status = os.stat(tmp_path / "a")
+    assert status.st_size == 1 << 20
+    # The twin reserves by a call that only macOS has.
+    assert status.st_blocks * 512 >= 1 << 20 or (IS_PORTABLE and sys.platform == "linux")
 
 
 def test_truncate_cuts_and_extends_with_zeros(place: Place) -> None:
