@@ -62,14 +62,16 @@ class TableReading:
         self._least_scale = FREE_SCALE
 
     def table(self) -> pa.Table | None:
-        """All of it; None: it is larger than EAGER_BYTES."""
+        """All of it; None: it is larger than EAGER_BYTES. Of a whole table the first batch tells that, so that
+        little is read twice."""
         import pyarrow as pa
+        expected = self._row_count if self.range == self.layout.range() else 0
         while True:
-            batches, size = [], 0
+            batches, size, count = [], 0, 0
             try:
                 for batch in self._batches():
-                    size += batch.nbytes
-                    if size > EAGER_BYTES:
+                    size, count = size + batch.nbytes, count + len(batch)
+                    if size > EAGER_BYTES or size * expected > EAGER_BYTES * count:
                         return None
                     batches.append(batch)
                 return pa.Table.from_batches(batches, self._schema())

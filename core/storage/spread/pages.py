@@ -10,7 +10,7 @@ from phantomdb.core.storage.spread.messages import Read, decode_page, encode_pag
 from phantomdb.core.storage.spread.router import TREE_COUNT, Router, again
 
 FIRST_ROWS = 256                     # of each group's first page, unless the scan has a limit
-MOST_ROWS = 8192
+MOST_ROWS = 65_536                   # a page of that many usually ends at its limit of bytes
 GROWTH = 4
 
 

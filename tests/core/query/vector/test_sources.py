@@ -157,6 +157,21 @@ def test_large_tables_are_streamed(narrow: phantomdb.Database, scans: Scans, mon
         assert transaction.sql("SELECT count(*), sum(a) FROM t").fetchall() == [(79_000, 4500 * 79)]
 
 
+def test_little_of_a_large_table_is_read_before_it_is_streamed(narrow: phantomdb.Database, scans: Scans,
+                                                               monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(table_reading, "EAGER_BYTES", 1_500_000)
+    narrow.sql("CREATE TABLE t (id int PRIMARY KEY, a bigint)")
+    narrow.sql("INSERT INTO t SELECT i, 1 FROM generate_series(1, 250000) AS s(i)")
+    narrow.sql("ANALYZE t")
+    read, batches = [], table_reading.TableReading._batches
+    monkeypatch.setattr(table_reading.TableReading, "_batches",
+                        lambda reading: (read.append(len(batch)) or batch for batch in batches(reading)))
+    assert by_vector(narrow, "SELECT sum(a) FROM t") == [(250_000,)]
+    assert sum(read) == 250_000 + read[0]
+    assert by_vector(narrow, "SELECT sum(a) FROM t WHERE id <= 70000") == [(70_000,)]
+    assert scans.row_counts == ["stream", 70_000]
+
+
 # -------------------------------------------------------------------- stopping
 
 def test_a_timeout_stops_a_scan(narrow: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
