@@ -56,7 +56,7 @@ class Leaders:
             if not node:
                 if group != ROOT and self._has_no_majority(group):
                     raise self.unavailable(group)
-                await self._tasks.sleep(PAUSE_S)
+                await self._tasks.sleep(PAUSE_S, is_exact=True)
                 refused.clear()
                 node = host.leader(group)
 

@@ -117,7 +117,7 @@ class Serving:
         deadline = self._host.now() + WAIT_S
         while (leadership.ready.value.trees.bit_length() not in (*self._host.groups(), TREE_COUNT)
                and self._host.now() < deadline and not leadership.is_over):
-            await self._tasks.sleep(MAP_S)
+            await self._tasks.sleep(MAP_S, is_exact=True)
 
     async def _validated(self, leadership: Leadership, name: bytes, step: Callable[[bool], int]) -> int:
         """attempt() for a prepare or commit. A program must not conflict with its own last transaction, which it was
