@@ -138,6 +138,14 @@ def _no_oids(text: str) -> str:
     return "off"
 
 
+def _origin(text: str) -> str:
+    role = _one_of("session_replication_role", ("origin", "local", "replica"), text)
+    if role == "replica":
+        raise FeatureNotSupported("session_replication_role = replica is not supported; use ALTER TABLE ... DISABLE "
+                                  "TRIGGER")
+    return role
+
+
 def _date_style(text: str) -> str:
     words = {word.strip().lower() for word in text.split(",")}
     if not words <= {"iso", "mdy", "us", "noneuro", "noneuropean"}:
@@ -260,6 +268,7 @@ SETTINGS: dict[str, Setting] = {
     "server_version": _fixed(_server_version(), "version, as PostgreSQL's"),
     "server_version_num": _fixed("150000", "the same as a number"),
     "session_authorization": Setting("phantomdb", _anything, "the user", _authorization),
+    "session_replication_role": Setting("origin", _origin, "no effect: triggers fire unless they are disabled"),
     "standard_conforming_strings": _only("standard_conforming_strings", "on", "backslashes are ordinary characters"),
     "statement_timeout": Setting("0", _time_shown, "time a query may take, in ms; 0 is no limit", _statement_timeout),
     "synchronize_seqscans": _switch("synchronize_seqscans", "on", "no effect: each scan begins at the first row"),

@@ -26,7 +26,7 @@ __all__, __getattr__ = publish(globals(), {
     "phantomdb.core.catalog.triggers": "create_trigger, drop_trigger, enable_triggers, rename_trigger",
     "phantomdb.core.catalog.policies": "with_conditions, without_policies",
     "phantomdb.core.catalog.partitions.definition": """
-        altered, attach, declarations_of, detach, drop as drop_partition, emptied, in_step, require_free_column,
-        require_key, require_same_types, with_table_for""",
+        altered, attach, declarations_of, detach, drop as drop_partition, emptied, in_step, inherited_triggers,
+        require_free_column, require_key, require_same_types, with_table_for""",
     "phantomdb.core.catalog.spreading": "set_spread",
 })

@@ -24,8 +24,8 @@ from phantomdb.core.catalog.functions import drop_composite, drop_enumeration, d
 from phantomdb.core.catalog.triggers import create_trigger, drop_trigger, enable_triggers, rename_trigger
 from phantomdb.core.catalog.policies import with_conditions, without_policies
 from phantomdb.core.catalog.partitions.definition import (
-    altered, attach, declarations_of, detach, drop as drop_partition, emptied, in_step, require_free_column,
-    require_key, require_same_types, with_table_for)
+    altered, attach, declarations_of, detach, drop as drop_partition, emptied, in_step, inherited_triggers,
+    require_free_column, require_key, require_same_types, with_table_for)
 from phantomdb.core.catalog.spreading import set_spread
 
 __all__ = [
@@ -38,10 +38,10 @@ __all__ = [
     "create_table", "create_trigger", "create_view", "declarations_of", "detach", "drop_column", "drop_composite",
     "drop_constraint", "drop_database", "drop_domain", "drop_domain_check", "drop_enumeration", "drop_expression",
     "drop_function", "drop_identity", "drop_index", "drop_not_null", "drop_partition", "drop_relations", "drop_schema",
-    "drop_trigger", "drop_with_rows", "emptied", "enable_triggers", "identity_column", "in_step", "move_relation",
-    "rename_column", "rename_constraint", "rename_index", "rename_label", "rename_relation", "rename_schema",
-    "rename_trigger", "rename_view_column", "replace_type", "require_free_column", "require_key", "require_same_life",
-    "require_same_types", "set_column", "set_comment", "set_default", "set_domain_default", "set_expiry",
-    "set_index_state", "set_not_null", "set_spread", "set_validator", "set_validity", "validate_domain", "views_over",
-    "with_conditions", "with_domain_checks", "with_sequence_type", "with_table_for", "without_domain_checks",
-    "without_policies"]
+    "drop_trigger", "drop_with_rows", "emptied", "enable_triggers", "identity_column", "in_step", "inherited_triggers",
+    "move_relation", "rename_column", "rename_constraint", "rename_index", "rename_label", "rename_relation",
+    "rename_schema", "rename_trigger", "rename_view_column", "replace_type", "require_free_column", "require_key",
+    "require_same_life", "require_same_types", "set_column", "set_comment", "set_default", "set_domain_default",
+    "set_expiry", "set_index_state", "set_not_null", "set_spread", "set_validator", "set_validity", "validate_domain",
+    "views_over", "with_conditions", "with_domain_checks", "with_sequence_type", "with_table_for",
+    "without_domain_checks", "without_policies"]

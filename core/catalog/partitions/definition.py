@@ -334,6 +334,13 @@ def with_table_for(catalog: Catalog, number: int) -> Catalog:
     return catalog.with_object(root).with_object(shown.own_table(catalog, number))
 
 
+def inherited_triggers(catalog: Catalog, number: int) -> list[str]:
+    """The names of the triggers that fire for the rows of a partition since a table above it declares them."""
+    above = tree.ancestors(catalog, number)[1:]
+    return [trigger.name for trigger in (tree.root_of(catalog, number).triggers if above else ())
+            if not trigger.for_statement and (trigger.partition is None or trigger.partition in above)]
+
+
 def altered(catalog: Catalog, number: int, apply: Callable[[Catalog], Change]) -> Change:
     """Applies to a partition what is written for tables. WrongObjectType: it changes the columns."""
     view, before = catalog.view(number), with_table_for(catalog, number)

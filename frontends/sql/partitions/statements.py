@@ -171,10 +171,21 @@ def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
     if (number := _named_partition(work.names, kind, node)) is None:
         bind(work, node)
         return
+    for item in node.get("cmds", ()):
+        _require_own_triggers(work.names.catalog, number, item["AlterTableCmd"])
     work.names = work.queries.names = work.names_in(ddl.with_table_for(work.names.catalog, number))
     bind(work, node)
     work.definition.steps = [ChangeCatalog(partial(ddl.altered, number=number, apply=step.apply))
                              if isinstance(step, ChangeCatalog) else step for step in work.definition.steps]
+
+
+def _require_own_triggers(catalog: Catalog, number: int, command: Node) -> None:
+    """FeatureNotSupported: the command enables or disables a trigger that the partition has from a table above it."""
+    is_one = command["subtype"] in ("AT_EnableTrig", "AT_DisableTrig")
+    for name in ddl.inherited_triggers(catalog, number):
+        if command["name"] == name if is_one else command["subtype"] in ("AT_DisableTrigAll", "AT_DisableTrigUser"):
+            raise FeatureNotSupported(f'trigger "{name}" cannot be enabled or disabled for one partition; alter the '
+                                      "table that declares it")
 
 
 def in_step(before: Catalog, change: Change) -> Change:

@@ -472,3 +472,10 @@ def test_the_first_of_many_documents_go_the_fast_path(db: phantomdb.Database, mo
     numbers = db.collection("number")
     assert len(numbers.insert_many([{"_id": i} for i in range(1000)]).inserted_ids) == 1000
     assert numbers.count_documents({}) == 1000
+
+
+def test_a_duplicate_in_an_index_over_an_expression_shows_its_key(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE person (id int PRIMARY KEY, name text); CREATE UNIQUE INDEX ON person (lower(name))")
+    db.collection("person").insert_one({"id": 1, "name": "Ada"})
+    with pytest.raises(DuplicateKeyError, match=r"dup key: .*\(ada\)"):
+        db.collection("person").insert_one({"id": 2, "name": "ADA"})

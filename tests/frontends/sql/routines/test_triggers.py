@@ -8,7 +8,7 @@ import pytest
 import phantomdb
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import StoredExpression, Trigger, TriggerStep
-from phantomdb.core.errors.statements import QueryError, RaisedException, UniqueViolation
+from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, RaisedException, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, INT
@@ -104,3 +104,17 @@ def test_a_missing_clause_is_named_as_in_sql(start: str, clause: str) -> None:
         db.sql("CREATE TABLE t (a int)")
         with pytest.raises(QueryError, match=f"^{clause} is not supported"):
             db.sql(f"CREATE {start} FOR EACH ROW EXECUTE FUNCTION f()")
+
+
+@pytest.mark.parametrize("text", ["SET session_replication_role = replica", "ALTER TABLE one DISABLE TRIGGER x",
+                                  "ALTER TABLE one DISABLE TRIGGER USER"])
+def test_missing_ways_to_switch_triggers_off_are_refused(text: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE t (a int) PARTITION BY LIST (a); CREATE TABLE one PARTITION OF t FOR VALUES IN (1)")
+        db.sql(FUNCTION.format("RETURN null;"))
+        db.sql(TRIGGER.format("BEFORE INSERT"))
+        db.sql("SET session_replication_role = origin")
+        with pytest.raises(FeatureNotSupported):
+            db.sql(text)
+        db.sql("ALTER TABLE t DISABLE TRIGGER x")
+        assert db.sql("INSERT INTO one VALUES (1)").row_count == 1
