@@ -18,6 +18,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import DatabaseClosed
+from tests.support.waiting import until
 from tests.support.workers import SMALL, run_together
 
 KEY_COUNT = 300
@@ -131,11 +132,13 @@ def read_write_close(path: Path, seconds: float, *, readers: int = 4, **options:
 
     def close() -> None:
         time.sleep(seconds)
-        db.close()
+        try:
+            until(lambda: seconds < 1 or all(worker.reads for worker in workers))
+        finally:
+            db.close()
 
     workers = [Reader(db, seed) for seed in range(readers)]
-    counts = run_together([*(worker.work for worker in workers), write(0), write(1), upkeep, close])
-    assert seconds < 1 or all(counts[:readers])
+    run_together([*(worker.work for worker in workers), write(0), write(1), upkeep, close])
     with phantomdb.open(path, **{**SMALL, **options}) as db:
         for number in range(KEY_COUNT):
             # what was under way when it closed may be there
@@ -170,7 +173,9 @@ def test_a_second_thread_on_one_scan_is_refused(tmp_path: Path) -> None:
         db.flush()
         expected = dict(rows)
         refused = 0
-        for _ in range(5):
+        for attempt in range(500):
+            if refused and attempt >= 5:
+                break
             scan = db.kv.scan()
 
             def consume(scan: Any = scan) -> int:

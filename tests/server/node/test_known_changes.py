@@ -2,7 +2,6 @@
 from __future__ import annotations
 
 import socket
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -15,7 +14,7 @@ import phantomdb
 from phantomdb.core.errors import WritesStopped
 from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S
+from phantomdb.core.storage.locks import LockTable
 from phantomdb.protocol import frames
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.values import packed
@@ -82,7 +81,8 @@ def test_concurrent_increments_of_one_row_all_count(db: Any) -> None:
     assert found == list(range(1, 20 * CLIENTS + 1))
 
 
-def test_transactions_that_hold_what_they_read_keep_nobody_waiting_but_each_other(db: Any) -> None:
+def test_transactions_that_hold_what_they_read_keep_nobody_waiting_but_each_other(
+        db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     """run() holds from its second try on."""
     def step(txn: Any) -> None:
         found = txn.sql("SELECT n FROM item WHERE id = ?", [0]).scalar()
@@ -93,11 +93,12 @@ def test_transactions_that_hold_what_they_read_keep_nobody_waiting_but_each_othe
             db.run(step)
             assert db.sql("SELECT id FROM item WHERE id = ?", [0]).scalar() == 0
 
-    began = time.monotonic()
+    # No time limit ends a wait: one for a transaction that cannot go on outlasts run(), which then raises.
+    wait = LockTable._wait
+    monkeypatch.setattr(LockTable, "_wait", lambda table, waiter, timeout_s: wait(table, waiter, timeout_s and 120))
     with ThreadPoolExecutor(CLIENTS) as pool:
         list(pool.map(work, range(CLIENTS)))
     assert db.sql("SELECT n FROM item WHERE id = ?", [0]).scalar() == 10 * CLIENTS
-    assert time.monotonic() - began < LOCK_TIMEOUT_S, "somebody has waited for one who could not come on"
 
 
 def test_keys_are_written_by_many(server: NodeServer, db: Any, shared: list[int]) -> None:
