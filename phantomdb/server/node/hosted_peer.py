@@ -64,7 +64,7 @@ class HostedPeer(WirePeer):
         self.take_thread()
         super().leave()
 
-    def _resume(self, answer: bytes) -> None:
+    def _end_request(self, answer: bytes) -> None:
         """Ends a request that has waited here. What has arrived meanwhile gets a thread."""
         assert self._conversation is not None
         with self._mutex:
@@ -89,7 +89,7 @@ class HostedPeer(WirePeer):
         end, self._end_commit, answer, self._held = self._end_commit, None, self._held, b""
         if end is not None:
             end(error)
-            self._resume(answer if error is None else b"")
+            self._end_request(answer if error is None else b"")
 
     # ---------------------------------------------------------------- a Waiter of brief_waits.py
 
@@ -107,7 +107,7 @@ class HostedPeer(WirePeer):
             self._blocked = None
             self._fast_count += 1
             self._host.note_request(False)
-            self._resume(answer)
+            self._end_request(answer)
         elif (obstacle := self._host.take_obstacle()) is not None:
             return obstacle
         else:
