@@ -109,6 +109,8 @@ def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[A
             return _converted(column, _of_any_class(target), locate)
         import pyarrow as pa
         column = pa.array(column, pa.string())               # texts are read faster there
+    if target.kind is Kind.UUID and _has_16_bytes(column):
+        column = _uuid_texts(column)
     column = plain_array(column)
     if target.kind is Kind.JSON and _is_nested(column.type):
         return _documents(column)
@@ -294,16 +296,19 @@ def plain_array(column: Any) -> pa.Array:
     if isinstance(kind, pa.BaseExtensionType):
         column = column.storage
         if kind.extension_name == "arrow.uuid":
-            return pa.array([None if value is None else str(UUID(bytes=value)) for value in column.to_pylist()],
-                            pa.string())
+            return _uuid_texts(column)
         return plain_array(column)
     if pa.types.is_large_string(kind) or pa.types.is_string_view(kind):
         return column.cast(pa.string())
     if pa.types.is_large_binary(kind) or pa.types.is_binary_view(kind) or pa.types.is_fixed_size_binary(kind):
         return column.cast(pa.binary())
-    # nanoseconds are cut
+    # nanoseconds are cut, as from the moment's text
+    if pa.types.is_timestamp(kind) and kind.unit == "ns":
+        counts = column.cast(pa.int64())
+        is_early = pc.less(counts, 0).cast(pa.int64())       # Arrow divides towards zero
+        return pc.subtract(pc.divide(pc.add(counts, is_early), 1000), is_early).cast(pa.timestamp("us", kind.tz))
     if pa.types.is_timestamp(kind) and kind.unit != "us":
-        return column.cast(pa.timestamp("us", kind.tz), safe=kind.unit != "ns")
+        return column.cast(pa.timestamp("us", kind.tz))
     if pa.types.is_time(kind) and kind.unit != "us":
         return column.cast(pa.time64("us"), safe=kind.unit != "ns")
     if pa.types.is_date64(kind):
@@ -325,6 +330,17 @@ def plain_array(column: Any) -> pa.Array:
         return pa.ListArray.from_arrays(pa.concat_arrays([pa.array([0], pa.int32()), ends]),
                                         plain_array(column.flatten()), mask=column.is_null())
     return column
+
+
+def _has_16_bytes(column: Any) -> bool:
+    """Writers of Parquet often give uuids no other type."""
+    import pyarrow as pa
+    return bool(column.type == pa.binary(16))
+
+
+def _uuid_texts(column: Any) -> pa.Array:
+    import pyarrow as pa
+    return pa.array([None if value is None else str(UUID(bytes=value)) for value in column.to_pylist()], pa.string())
 
 
 def _intervals(column: pa.Array) -> pa.Array:

@@ -33,7 +33,7 @@ def wide_encoding(head: bytes) -> str | None:
     """UTF-16 or UTF-32, if a file begins with its mark. UTF-16 of mostly Latin text has a zero in every second byte."""
     if marked := next((name for mark, name in MARKS if head.startswith(mark)), None):
         return None if marked == "utf-8" else marked
-    if b"\0" not in head:
+    if b"\0" not in head or (head.count(0) == 1 and b"\n" in head and b"\n\0" not in head and b"\0\n" not in head):
         return None
     even, odd = head[::2].count(0), head[1::2].count(0)
     if max(even, odd) > 0.3 * len(head) / 2 and min(even, odd) < 0.05 * len(head):

@@ -65,6 +65,8 @@ def _uuids(column: pa.Array) -> pa.Array | None:
     import pyarrow.compute as pc
     if isinstance(column, pa.ExtensionArray) and column.type.extension_name == "arrow.uuid":
         return column.storage.cast(pa.binary())
+    if column.type == pa.binary(16):
+        return plain_array(column)
     column = plain_array(column)
     return column if column.type == pa.string() and pc.all(pc.match_substring_regex(column, _UUID)).as_py() else None
 

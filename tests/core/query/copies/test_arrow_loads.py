@@ -47,6 +47,7 @@ CASES = [
     ("timestamptz", pa.array(["2020-01-01 10:00:00+23:00"]), False), ("timestamptz", pa.array(["2020-01-01"]), False),
     ("uuid", pa.array([str(UUID), str(uuid.UUID(int=2 ** 128 - 1)).upper()]), True),
     ("uuid", pa.array([UUID.bytes], pa.uuid()), True), ("uuid", pa.array([UUID.hex]), False),
+    ("uuid", pa.array([UUID.bytes], pa.binary(16)), True),
     ("interval", pa.array(["1 day"]), False), ("jsonb", pa.array(['{"a": 1}']), False),
     ("int[]", pa.array([[1, None], []]), False),
 ]
@@ -84,6 +85,20 @@ def test_arrow_columns_store_the_same_values_as_rows(database: phantomdb.Databas
               pa.table({"id": range(len(column), 0, -1), "v": column}))
     target = database.session().catalog.table(database.queries.table_ids(["l"])[0]).columns[1].type
     assert (stored_columns.by_arrow(column, target) is not None) is is_by_arrow
+
+
+@pytest.mark.parametrize("zone", [None, "+02:00"])
+def test_nanoseconds_are_cut_on_both_sides_of_1970(database: phantomdb.Database, zone: str | None) -> None:
+    database.sql(f"DROP TABLE IF EXISTS l; CREATE TABLE l (v timestamp{'tz' if zone else ''})")
+    database.load("l", pa.table({"v": pa.array([-2000, -1999, -1, 0, 1999, None], pa.timestamp("ns", zone))}))
+    assert database.sql("SELECT (extract(epoch FROM v) * 1e6)::int FROM l ORDER BY 1").fetchall() == [
+        (-2,), (-2,), (-1,), (0,), (1,), (None,)]
+
+
+def test_one_nul_does_not_make_a_file_utf_16(database: phantomdb.Database, tmp_path: Path) -> None:
+    (tmp_path / "l.csv").write_bytes(b"a\na\0b\n")
+    database.sql(f"DROP TABLE IF EXISTS l; CREATE TABLE l (v text); COPY l FROM '{tmp_path}/l.csv' (FORMAT csv)")
+    assert database.sql("SELECT v FROM l ORDER BY v").fetchall() == [("a",), ("a\0b",)]
 
 
 @pytest.mark.parametrize(("definition", "error"), [
