@@ -43,6 +43,7 @@ from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSup
 from phantomdb.core.functions import registry
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans.plan import (
+    TRUE,
     Call,
     Case,
     Cast,
@@ -173,7 +174,8 @@ class _Compiler:
             compiled = TransactionTime(running, overload.python)
         if overload.volatility is Volatility.IMMUTABLE:
             return self.computed_once(compiled, arguments)
-        return self.once_per_run(compiled, arguments) if call.name in _OF_THE_TIME else compiled
+        is_stable_routine = call.name == "call routine" and call.arguments[1] != TRUE       # it may not write
+        return self.once_per_run(compiled, arguments) if is_stable_routine or call.name in _OF_THE_TIME else compiled
 
     def computed_once(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
         """`expression`, which is immutable, computed now if its arguments are constant, or once per run if they depend

@@ -146,3 +146,26 @@ def test_a_damaged_body_gets_an_error_of_sql(db: phantomdb.Database) -> None:
         except QueryError:
             refused += 1
     assert 100 < refused < 590
+
+
+@pytest.mark.parametrize(("volatility", "calls"), [("IMMUTABLE", 1), ("STABLE", 1), ("VOLATILE", 5)])
+def test_a_call_with_constant_arguments_is_made_once(db: phantomdb.Database, volatility: str, calls: int) -> None:
+    db.sql(f"CREATE FUNCTION drawn(x int) RETURNS float8 {volatility} LANGUAGE plpgsql "
+           "AS 'BEGIN RETURN x + random(); END'")
+    text = ("SELECT count(DISTINCT drawn($1)), floor(min(drawn($1))), count(DISTINCT drawn(i - i)) "
+            "FROM generate_series(1, 5) AS g(i)")
+    for number in (1, 2):
+        assert db.sql(text, [number]).fetchall() == [(calls, number, 5)]
+
+
+def test_each_run_calls_a_stable_function_anew(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE seen (id int PRIMARY KEY, n bigint);"
+           "CREATE FUNCTION so_far() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM seen'")
+    insert = "INSERT INTO seen VALUES ($1, so_far())"
+    for number in range(7):
+        assert db.sql("SELECT so_far()").fetchall() == [(number,)]
+        db.sql(insert, [number])
+    db.sql("DO 'BEGIN FOR i IN 7..9 LOOP INSERT INTO seen VALUES (i, so_far()); END LOOP; END'")
+    db.sql("DO 'DECLARE k bigint; BEGIN FOR i IN 10..12 LOOP k := so_far(); INSERT INTO seen VALUES (i, k); END LOOP; "
+           "END'")
+    assert db.sql("SELECT count(*) FROM seen WHERE id = n").fetchall() == [(13,)]
