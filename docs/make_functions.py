@@ -23,6 +23,7 @@ Where we are not PostgreSQL:
 - Numerics have PostgreSQL's digits after the point, zeros at the end among them. The vector executor keeps one number
   of digits for a column: quotients and averages have 16, or as many as the arguments where that is more, and texts of
   numerics without declared digits no zeros at their end. A primary key keeps no zeros of such a numeric either.
+  Queries that store or show these digits [take the row executor](columns.md#numerics).
 - Numerics are exact. In the vector executor one has 38 digits. Without a declared scale 16 of them are after the point,
   more or none where the values of its column ask for it, of a product 20. A query that needs more is run by the row
   executor; if that is not possible, or would take very long, it raises `numeric_too_wide`.

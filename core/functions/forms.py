@@ -10,9 +10,9 @@ An argument that a form names more than once is still computed once: a lambda bi
 constant.
 
 Forms contain marks that vector/functions.py fills in: PYTHON, the name under which DuckDB knows the definition; DIVIDE,
-that of the division of numerics; in aggregates and windows DISTINCT and ORDER for the text before and after the
-arguments, NULLS for IGNORE NULLS, and TAIL for FILTER and OVER after each call. Templates write them {python},
-{divide}, {distinct}, {order}, {nulls}, {tail}, and so on.
+that of the division of numerics; VARIANCE, that of variance_of_sums(); in aggregates and windows DISTINCT and ORDER for
+the text before and after the arguments, NULLS for IGNORE NULLS, and TAIL for FILTER and OVER after each call. Templates
+write them {python}, {divide}, {distinct}, {order}, {nulls}, {tail}, and so on.
 
 Forms that depend on the session's time zone use local() and moment(), which convert a moment to what the clock shows,
 and back; IS_UTC is TRUE where both are the same. These marks are filled in for each statement. An aggregate's form with
@@ -26,8 +26,8 @@ from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Type
 
 # SQL text never contains NUL, so the marks cannot collide with a user's text.
-PYTHON, DIVIDE, DISTINCT, ORDER, NULLS, TAIL, EACH = (f"\0{name}\0" for name in (
-    "python", "divide", "distinct", "order", "nulls", "tail", "each"))
+PYTHON, DIVIDE, VARIANCE, DISTINCT, ORDER, NULLS, TAIL, EACH = (f"\0{name}\0" for name in (
+    "python", "divide", "variance", "distinct", "order", "nulls", "tail", "each"))
 # LOCAL and MOMENT begin a call and need its closing parenthesis. LOCAL gives the microseconds since 1970 that the local
 # clock shows at a moment, MOMENT those of the moment at which it shows a local time.
 LOCAL, MOMENT, IS_UTC, LOCAL_IN, MOMENT_IN = (f"\0{name}\0" for name in (

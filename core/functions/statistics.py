@@ -12,7 +12,7 @@ from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.core.functions.aggregates import aggregate
-from phantomdb.core.functions.forms import ORDER, TAIL
+from phantomdb.core.functions.forms import EACH, ORDER, TAIL, VARIANCE
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient, numeric_root
 from phantomdb.core.functions.numbers.scales import scale_of
 from phantomdb.core.functions.registry import DuckForm, Like
@@ -20,6 +20,8 @@ from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, NUMERIC, Interval, Kind, Type, array
 from phantomdb.core.values.numbers import EXACT, NAN, WITH_NAN
 from phantomdb.core.values.ordering import sort_key
+
+SQUARED_DIGITS = 15                      # of a numeric whose squares DuckDB can sum in 128 bits
 
 # -------------------------------------------------------------------- variance
 
@@ -52,6 +54,26 @@ class NumericVariance:
         if not self.is_deviation or not variance:
             return variance
         return numeric_root(variance, scale_of(variance))
+
+
+def variance_of_sums(count: int, total: Decimal, squares: Decimal, is_sample: bool, is_deviation: bool
+                     ) -> Decimal | None:
+    state = NumericVariance(is_sample, is_deviation)
+    state.count, state.total, state.squares = count, total, squares
+    return state.result()
+
+
+def _exact_form(is_sample: bool, is_deviation: bool) -> DuckForm:
+    """DuckDB sums the values and their squares, where the type tells that these fit."""
+    def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+        (value,), (type_,) = arguments, types
+        digits, scale = len(str(1 << type_.bits - 1)) if type_.kind is Kind.INT else type_.precision, type_.scale or 0
+        if digits is None or not 0 <= scale <= digits <= SQUARED_DIGITS:
+            return None
+        wide = f"CAST({value} AS DECIMAL(19,{scale}))"
+        return (f"{EACH}{VARIANCE}(count({value}){TAIL}, CAST(sum({value}){TAIL} AS VARCHAR), "
+                f"CAST(sum({wide} * {wide}){TAIL} AS VARCHAR), {is_sample}, {is_deviation})")
+    return form
 
 
 class Moments:
@@ -102,8 +124,8 @@ for _name, _duckdb, _is_sample, _is_deviation, _summary in (
         ("var_samp", "var_samp", True, False, "the variance of a sample"),
         ("var_pop", "var_pop", False, False, "the variance of the population")):
     for _type in (*INTEGERS, NUMERIC):
-        aggregate(_name, (_type,), NUMERIC,
-                  lambda _s=_is_sample, _d=_is_deviation: NumericVariance(_s, _d), None, _summary)
+        aggregate(_name, (_type,), NUMERIC, lambda _s=_is_sample, _d=_is_deviation: NumericVariance(_s, _d),
+                  None if _type == BIGINT else _exact_form(_is_sample, _is_deviation), _summary)
     aggregate(_name, (DOUBLE,), DOUBLE,
               lambda _s=_is_sample, _d=_is_deviation: Moments(_variance(_s, _d)), _finite_form(_duckdb), _summary)
 

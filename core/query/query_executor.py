@@ -2,6 +2,8 @@
 
     the row executor       when it can, and few rows are expected
     the vector executor    all others, and those of which the row executor has read far more than was expected
+
+The row executor also takes large queries that depend on the digits of numerics (planning/digits.py).
 """
 from __future__ import annotations
 
@@ -17,16 +19,16 @@ from phantomdb.core._ext.rows.row_operators import TooManyRows
 from phantomdb.core.errors.statements import FeatureNotSupported, NumericTooWide
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, facts
-from phantomdb.core.query.result import Result, RowStream, result_of
+from phantomdb.core.query.fast.prepared import EXACT_COST
+from phantomdb.core.query.result import TO_STORE, Result, RowStream, result_of
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
+    from phantomdb.core.query.rows.executor import RowPlan
     from phantomdb.core.query.rows.parts import NodeSummary
     from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.query.vector.sources import TransactionSource, Way
     from phantomdb.core.tables.rows import RowTransaction
-
-EXACT_COST = 5e6                         # the most that the row executor spends on numerics too wide for DuckDB
 
 T = TypeVar("T")
 Row = tuple[Any, ...]
@@ -61,7 +63,8 @@ class QueryExecutor:
         self.profiles: list[Profile] | None = None           # collects profiles, unless it is None
 
     def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
-        """Runs a query. Pass the same `query` object each time: plans are cached by identity."""
+        """Runs a query. Pass the same `query` object each time: plans are cached by identity. The source of a
+        change has the `tag` TO_STORE."""
         prepared = self.prepared.of(query, rows.catalog)
         result = self._run(prepared, rows, parameters, tag)
         return result_of(query.names, [column.type for column in query.columns], result, tag) \
@@ -69,7 +72,7 @@ class QueryExecutor:
 
     def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
         """All rows of a query, read before the first change is made."""
-        result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, "")
+        result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, TO_STORE)
         return result if isinstance(result, list) else result.fetchall()
 
     def consumed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any],
@@ -86,7 +89,7 @@ class QueryExecutor:
 
     def _run(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], tag: str
              ) -> list[Row] | Result:
-        result = self._by_rows(prepared, rows, parameters)
+        result = self._by_rows(prepared, rows, parameters, is_stored=tag == TO_STORE)
         if result is None:
             try:
                 return self.vector(prepared.query, rows, parameters, tag)
@@ -96,28 +99,35 @@ class QueryExecutor:
                     raise
         return result
 
-    def _by_rows(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row] | None:
+    def _by_rows(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], *,
+                 is_stored: bool = False) -> list[Row] | None:
         """Runs the query in the row executor; None: use the vector executor. FeatureNotSupported: the session allows
         only the row executor, which cannot run it."""
         cancellation, only = self.session.cancellation, self.session.only_executor
         check = None if cancellation is None else cancellation.check
-        if only is None and self.profiles is None:
-            by_key: list[Row] | None = prepared.rows(rows.transaction.core, parameters, rows=rows, check=check)
-            return by_key
-        result: list[Row] | None = None
-        if only == "vector" and not facts(prepared.query.plan).traits & ROUTINE:
-            return None
-        row_plan = prepared.row_plan(rows.transaction.core, is_forced=only == "row", is_own=self.profiles is not None)
-        if row_plan is None and only == "row":
-            raise FeatureNotSupported("this query is not for the row executor (phantomdb.executor)")
-        if row_plan is not None:
+        core, is_own = rows.transaction.core, self.profiles is not None
+
+        def run(row_plan: RowPlan, *, may_give_up: bool) -> list[Row] | None:
             try:
-                result = row_plan.run(rows.transaction.core, parameters, rows=rows, check=check,
-                                     is_profiled=self.profiles is not None, may_give_up=only is None)
+                found: list[Row] = row_plan.run(core, parameters, rows=rows, check=check, is_profiled=is_own,
+                                                may_give_up=may_give_up)
             except TooManyRows:
                 return None
             if self.profiles is not None:
-                self.profiles.append(Profile(prepared.source, len(result or ()), row_plan.summary, None))
+                self.profiles.append(Profile(prepared.source, len(found or ()), row_plan.summary, None))
+            return found
+
+        result: list[Row] | None = None
+        if only is None and not is_own:
+            result = prepared.rows(core, parameters, rows=rows, check=check)
+        elif only == "vector" and not facts(prepared.query.plan).traits & ROUTINE:
+            return None
+        elif (row_plan := prepared.row_plan(core, is_forced=only == "row", is_own=is_own)) is not None:
+            result = run(row_plan, may_give_up=only is None)
+        elif only == "row":
+            raise FeatureNotSupported("this query is not for the row executor (phantomdb.executor)")
+        if result is None and only is None and (row_plan := prepared.exact_plan(is_stored=is_stored, is_own=is_own)):
+            return run(row_plan, may_give_up=False)
         return result
 
     def _exactly(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row] | None:

@@ -163,7 +163,11 @@ def _quotient_form(arguments: Sequence[str], types: Sequence[Type], _result: Typ
         upper, lower = names
         rounding = (f"CASE WHEN 2 * abs({upper} % {lower}) >= abs({lower}) THEN sign({upper}) * sign({lower}) "
                     "ELSE 0 END")
-        return f"CAST({upper} // {lower} + {rounding} AS DECIMAL(38,0)) * CAST('1e-16' AS DECIMAL(17,16))"
+        value = f"CAST({upper} // {lower} + {rounding} AS DECIMAL(38,0)) * CAST('1e-16' AS DECIMAL(17,16))"
+        if divisor_digits <= shift:                          # the types tell that no quotient is rounded to zero
+            return value
+        return (f"CASE WHEN {upper} <> 0 AND 2 * abs({upper}) < abs({lower}) THEN error('phantomdb[numeric_too_wide] a "
+                f"quotient is too small for 16 digits after the point') ELSE {value} END")
     ten = "CAST('1{}' AS {})".format
     more = ten("0" * shift, "HUGEINT")
     upper, lower = (f"CAST(CAST({argument} AS DECIMAL(38,{places})) * {ten('0' * places, 'DECIMAL(38,0)')} AS HUGEINT)"

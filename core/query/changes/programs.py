@@ -27,7 +27,7 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.rewrite import references, substitute
-from phantomdb.core.query.result import Result
+from phantomdb.core.query.result import TO_STORE, Result
 from phantomdb.core.tables.rows import DEFAULT
 
 if TYPE_CHECKING:
@@ -99,7 +99,7 @@ class ChangeProgram(Struct, frozen=True):
         if source is not None:
             return write(source)
         if self.tag == "INSERT":
-            result = executor.query(self.query, rows, parameters, "")
+            result = executor.query(self.query, rows, parameters, TO_STORE)
             return write(row for part in result.parts(PART_ROWS) for row in part)
         if self.is_streamed:
             return executor.consumed(self.query, rows, parameters, write)

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 from phantomdb.core.errors.statements import CardinalityViolation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import transform, walk
-from phantomdb.core.query.result import Result
+from phantomdb.core.query.result import TO_STORE, Result
 
 Row = tuple[Any, ...]
 Execute = Callable[[plan.Statement, Sequence[Any], str], Result]             # (statement, parameters, tag)
@@ -64,7 +64,7 @@ def _read_ahead(execute: Execute, statements: list[Any], parameters: Sequence[An
                     return part
                 columns = tuple(item.column for item in part.columns)
                 query = plan.Query(part, ("",) * len(columns), columns)
-                return _values(columns, execute(query, parameters, "").fetchall())
+                return _values(columns, execute(query, parameters, TO_STORE).fetchall())
 
             statements[index] = transform(statement, read)
         if not isinstance(statement, plan.Query):

@@ -299,7 +299,9 @@ class ColumnCopies:
             self._folder.path, 0, 0.5)
         for copy in copies:
             with copy.lock:
-                if catalog.get(copy.table) is None or (is_short and copy.folder is not None and copy.is_writable):
+                is_deleted = copy.path is not None and not os.path.exists(copy.path)     # DuckDB holds its space
+                if catalog.get(copy.table) is None or is_deleted or (
+                        is_short and copy.folder is not None and copy.is_writable):
                     self.discard(copy)
                 elif not copy.is_discarded:
                     self._tend(copy, saves=saves)

@@ -201,7 +201,7 @@ class Tree:
 
     def scan(self, node: plan.Scan, conditions: Sequence[plan.Expression]) -> ExplainedNode:
         table = self.catalog.table(node.table)
-        shown = ExplainedNode(f"Scan on {table.name}", {"Access": f"columns of {table.name}"})
+        shown = ExplainedNode(f"Scan on {table.name}", {"Access": f"rows of {table.name}"})
         if node.as_of is None and self.copies is not None and self.copies.has(
                 table, [item.source for item in node.columns]):
             shown.details["Access"] = f"column copy of {table.name}"

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 Row = tuple[Any, ...]
 
 PART_ROWS = 1000                     # rows converted from Arrow at a time
+TO_STORE = "STORE"                   # the tag of a query whose rows a change writes to a table
 
 
 class ArrowSource(Protocol):

@@ -51,14 +51,14 @@ from phantomdb.core.query.vector import zones as vector_zones
 from phantomdb.core.query.vector.arrow.values import arrow_type, decoder, encoder, exact_decimal, have_infinite
 from phantomdb.core.query.vector.documents import on_bytes
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import BYTES, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, array, casts, decimal
+from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, array, casts, decimal
 from phantomdb.core.values.numbers import round_half_away
 from phantomdb.core.values.order_bytes import order_bytes
 
 if TYPE_CHECKING:
     import duckdb
 
-_DIVIDE = "numeric quotient"
+_DIVIDE, _VARIANCE = "numeric quotient", "variance of sums"
 _RAISED_MAX = 1000                       # the most errors kept, in case translate() never collects them
 # Errors raised by our functions, by the number in the text DuckDB makes of them. Taken out by translate().
 _raised: Bounded[int, BaseException] = Bounded(_RAISED_MAX)
@@ -248,6 +248,10 @@ class StatementFunctions:
             self._functions.ensure(_DIVIDE, _divide, (NUMERIC, NUMERIC, INT), TEXT, is_strict=True, asks_context=False,
                                    is_volatile=False)
             text = text.replace(forms.DIVIDE, _quoted(_DIVIDE))
+        if forms.VARIANCE in text:
+            self._functions.ensure(_VARIANCE, _variance, (BIGINT, NUMERIC, NUMERIC, BOOL, BOOL), NUMERIC,
+                                   is_strict=True, asks_context=False, is_volatile=False)
+            text = text.replace(forms.VARIANCE, _quoted(_VARIANCE))
         return self._with_zone(text)
 
     def _with_zone(self, text: str) -> str:
@@ -361,6 +365,11 @@ def _with_texts(type_: Type) -> Type:
 
 def _parameter_type(type_: Type) -> str:
     return duckdb_type(_with_texts(type_))
+
+
+def _variance(*sums: Any) -> Decimal | None:
+    from phantomdb.core.functions.statistics import variance_of_sums
+    return _with_room(variance_of_sums(*sums))
 
 
 def _divide(a: Any, b: Any, digits: int) -> str:

@@ -138,7 +138,7 @@ def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool,
     if isinstance(statement, plan.Insert) and isinstance(statement.source, plan.Values):
         source, is_for_rows = tree.node(statement.source), True
     else:
-        source, is_for_rows = _query(sql, sql.session.executor.source_of(statement), tree, profiles)
+        source, is_for_rows = _query(sql, sql.session.executor.source_of(statement), tree, profiles, is_stored=True)
     shown = ExplainedNode(f"{type(statement).__name__} on {catalog.table(statement.table).name}", {}, [source])
     if isinstance(statement, plan.Insert) and (groups := tree.groups_of(catalog.table(statement.table))) is not None:
         shown.details["Groups"] = f"that of each row, of {groups}"
@@ -147,7 +147,7 @@ def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool,
     return shown, is_for_rows
 
 
-def _query(sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequence[Profile]
+def _query(sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequence[Profile], *, is_stored: bool = False
            ) -> tuple[ExplainedNode, bool]:
     measured = next((profile for profile in profiles if profile.query is query), None)
     if measured is not None and measured.vector is not None:
@@ -158,6 +158,8 @@ def _query(sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequenc
     prepared = sql.session.executor.prepared.of(query, tree.catalog)
     only = sql.session.only_executor
     row_plan = None if only == "vector" or profiles else prepared.row_plan(is_forced=only == "row")
+    if row_plan is None and only is None and not profiles:
+        row_plan = prepared.exact_plan(is_stored=is_stored)
     if row_plan is None or tree.is_verbose:
         return tree.node(prepared.query.plan), row_plan is not None
     return of_rows(row_plan.summary, is_measured=False), True

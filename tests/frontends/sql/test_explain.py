@@ -40,7 +40,7 @@ def test_a_complex_query_shows_its_nodes_and_executor(database: phantomdb.Databa
     assert shown[-1] == "Executor: rows" and "Access: scan of t" in shown[-3]         # of ten rows
     database.sql("SET phantomdb.executor = 'vector'")
     shown = lines(database, "EXPLAIN SELECT b, count(*) FROM t GROUP BY b")
-    assert shown[-1].startswith("Executor: vector") and "Access: columns of t" in shown[-3]
+    assert shown[-1].startswith("Executor: vector") and "Access: rows of t" in shown[-3]
     database.sql("SET phantomdb.executor = 'auto'")
     assert lines(database, "EXPLAIN SELECT a FROM t INTERSECT SELECT 1")[-1] == "Executor: rows"
 

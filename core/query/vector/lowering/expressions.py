@@ -12,10 +12,12 @@ from functools import lru_cache
 from typing import Any, Protocol, cast
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
+from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX
 from phantomdb.core.functions.forms import once
 from phantomdb.core.functions.registry import Resolved, Volatility
 from phantomdb.core.plans.evaluate import MAX_CHAIN, compile_expression
@@ -39,10 +41,11 @@ from phantomdb.core.plans.plan import (
     WindowCall,
 )
 from phantomdb.core.plans.rewrite import along, chain, walk
+from phantomdb.core.query.planning.digits import SHOWING, is_free, rounded_digits
 from phantomdb.core.query.vector.functions import asks_context
 from phantomdb.core.query.vector.lowering.literals import literal, parameter_type_name, parameter_value
 from phantomdb.core.query.vector.lowering.scales import native_product, require_exact
-from phantomdb.core.values import ANY, DOUBLE, JSON, NUMERIC, TEXT, Kind, Type, Value
+from phantomdb.core.values import ANY, DOUBLE, JSON, NUMERIC, TEXT, Kind, Type, Value, decimal
 from phantomdb.core.values.order_bytes import order_bytes
 
 MAX_NESTING = 200                    # levels of an expression
@@ -100,6 +103,7 @@ def _asks_context(part: Any) -> bool:
     return False
 
 
+Texts = list[str]                                                     # ExpressionPrinter has a method `list`
 SelectPrinter = Callable[[Node, Sequence[tuple[int, str]]], str]      # (plan, (column id, alias) ...) -> SELECT ...
 RowPrinter = Callable[[Node, Sequence[int]], str]                     # (plan, column ids) -> SELECT one struct of them
 ItemPrinter = Callable[[Type, Sequence[Value]], str]                  # (type, values) -> SELECT them as a column
@@ -167,8 +171,10 @@ class ExpressionPrinter(Struct):
             case Call():
                 return self.call(expression)
             case Cast():
-                return self.environment.functions.cast(self.print(expression.argument), expression.argument.type,
-                                                       expression.type, expression.is_explicit)
+                digits = rounded_digits(expression.argument, self.definitions)
+                source = expression.argument.type if digits is None else decimal(DECIMAL_DIGITS_MAX, digits)
+                return self.environment.functions.cast(self.print(expression.argument), source, expression.type,
+                                                       expression.is_explicit)
             case Case():
                 if expression.type == NUMERIC:
                     self.require_exact(*[value for _, value in expression.branches], expression.default)
@@ -229,8 +235,17 @@ class ExpressionPrinter(Struct):
             return text
         if call.name in _SHARING and (text := self.array_overlap(call)) is not None:
             return text
-        return self.environment.functions.call(overload_of(call), [self.print(argument) for argument in call.arguments],
+        if call.type.kind in SHOWING and any(is_free(argument.type) for argument in call.arguments):
+            call = replace(call, arguments=tuple(map(self.declared, call.arguments)))
+        text = self.environment.functions.call(overload_of(call), [self.print(argument) for argument in call.arguments],
                                                self.long_lists(call))
+        digits = rounded_digits(call, self.definitions)
+        return text if digits is None else f"CAST({text} AS DECIMAL({DECIMAL_DIGITS_MAX},{digits}))"
+
+    def declared(self, value: Expression) -> Expression:
+        """round(x, 2) as a numeric of that scale, whose text keeps the zeros at its end; any other value as it is."""
+        digits = rounded_digits(value, self.definitions)
+        return value if digits is None else Cast(decimal(DECIMAL_DIGITS_MAX, digits), value)
 
     def long_lists(self, call: Call) -> dict[int, Items]:
         """The arguments that are long constant arrays, by position."""
@@ -408,7 +423,7 @@ class ExpressionPrinter(Struct):
         return ", ".join(f"{self.sort_key(key.expression)} {'DESC' if key.is_descending else 'ASC'} "
                          f"NULLS {'FIRST' if key.nulls_first else 'LAST'}" for key in keys)
 
-    def aggregate(self, call: AggregateCall, volatile: list[str], over: str = "", ignore_nulls: bool = False) -> str:
+    def aggregate(self, call: AggregateCall, volatile: Texts, over: str = "", ignore_nulls: bool = False) -> str:
         """`volatile` gets items that the caller adds to the input, since a form may name an argument several times.
         `over`: the text of OVER (...), where there is one."""
         def once(expression: Expression) -> str:
@@ -433,7 +448,7 @@ class ExpressionPrinter(Struct):
             order_by=f"ORDER BY {self.order(keys)}" if keys else "",
             tail=" ".join([*tail, over] if over else tail), ignore_nulls=ignore_nulls)
 
-    def window(self, call: WindowCall, volatile: list[str]) -> str:
+    def window(self, call: WindowCall, volatile: Texts) -> str:
         parts = []
         if call.partition_by:
             parts.append(f"PARTITION BY {', '.join(map(self.sort_key, call.partition_by))}")

@@ -61,8 +61,9 @@ from phantomdb.core.plans.plan import (
     WindowCall,
     With,
 )
+from phantomdb.core.query.planning.digits import column_definitions, is_free
 from phantomdb.core.query.vector.lowering.expressions import Environment, ExpressionPrinter, conjuncts_of
-from phantomdb.core.query.vector.lowering.scales import column_definitions, is_free, scale_of
+from phantomdb.core.query.vector.lowering.scales import scale_of
 from phantomdb.core.values import NUMERIC, Kind, Type, Value, array
 from phantomdb.core.values.order_bytes import order_bytes
 

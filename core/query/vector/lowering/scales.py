@@ -18,37 +18,15 @@ from phantomdb.core.plans.plan import (
     Cast,
     Column,
     Expression,
-    Item,
     Literal,
-    Node,
     Parameter,
     WindowCall,
 )
-from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.planning.digits import rounded_digits
 from phantomdb.core.query.vector.lowering.literals import digits_of
 from phantomdb.core.values import NUMERIC, Kind, Type, Value
 
 NATIVE_SCALE_MAX = 32                # of a product that DuckDB computes: six digits before the point at least
-
-
-def column_definitions(tree: Node) -> dict[int, Expression]:
-    """The expression of each column that a node of the tree computes."""
-    definitions: dict[int, Expression] = {}
-    try:
-        for node in walk(tree):
-            for name in ("items", "keys", "aggregates"):
-                for item in getattr(node, name, ()):
-                    if isinstance(item, Item) and item.expression != item.column:
-                        definitions[item.column.id] = item.expression
-    except RecursionError:               # a chain of thousands of terms: the remaining columns stay unknown
-        pass
-    return definitions
-
-
-def is_free(type_: Type) -> bool:
-    """A numeric without declared digits, or an array of them."""
-    return is_free(type_.element) if type_.element is not None else type_.kind is Kind.DECIMAL and (
-        type_.precision is None)
 
 
 def scale_of(expression: Expression, definitions: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
@@ -76,6 +54,8 @@ def scale_of(expression: Expression, definitions: Mapping[int, Expression], para
             return FREE_SCALE
         case AggregateCall() if expression.name in ("sum", "min", "max"):
             return of(expression.arguments[0])
+        case Call() if expression.name in ("round", "trunc"):
+            return rounded_digits(expression, definitions)
         case Call() if expression.name == "/":
             return FREE_SCALE
         case Call() if expression.name == "*":

@@ -254,6 +254,15 @@ def test_an_aggregate_computes_its_argument_once(db: phantomdb.Database, aggrega
     assert db.sql("SELECT nextval('n')").fetchall() == [(ROWS + 1,)]
 
 
+@pytest.mark.parametrize("value", ["id", "2147483647 - id", "(id * 0.01)::numeric(15,2)", "id::bigint * id", "a",
+                                   "(id / 7.0)::numeric(9,6)"])
+def test_variances_of_exact_numbers(db: phantomdb.Database, value: str) -> None:
+    calls = [f"{name}(v)" for name in ("stddev", "stddev_pop", "variance", "var_pop")] + [
+        "stddev(DISTINCT v)", "variance(v) FILTER (WHERE id < 3)", "stddev(v) FILTER (WHERE id < 0)"]
+    text = f"SELECT {', '.join(f'round({call}, 9)' for call in calls)} FROM (SELECT id, {value} AS v FROM t) AS s"
+    assert by_copy(db, text) == ask(db, text, session_of(db, "row"))
+
+
 def test_products_beyond_64_bits_stay_exact(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE m (id int PRIMARY KEY, p numeric(15,2), r numeric(15,2)); INSERT INTO m VALUES (1, 1.5, 2)")
     text, sql, large = "SELECT sum(p * r * r), max(p * r + 0.00001), '19/*for 15*/' FROM m", session_of(db), 10 ** 12
@@ -366,6 +375,13 @@ def test_the_feed_is_not_read_beyond_a_commit_that_outdates_the_copy(db: phantom
     assert [copy["table"] for copy in db.stats()["column_copies"]] == ["s"]
     assert by_copy(db, "SELECT sum(a) FROM s") == [(202,)] and made(db) == 2
     assert ask(db) == [(ROWS, 4 * ROWS)]
+
+
+def test_a_copy_whose_file_was_deleted_is_given_up(db: phantomdb.Database, tmp_path: Path) -> None:
+    for file in files_of(tmp_path / "db"):
+        file.unlink()
+    tend(db)
+    assert not db.stats()["column_copies"] and by_copy(db) == TOTAL and made(db) == 2
 
 
 def test_a_dropped_table_leaves_no_file(db: phantomdb.Database, tmp_path: Path) -> None:

@@ -1,0 +1,120 @@
+"""Whether a query depends on digits of numerics that only the row executor has.
+
+A numeric without a declared scale has its own number of digits in each row. The vector executor has one number for a
+column, and rounds quotients to 16 digits. A report can bear that. These cannot:
+
+    INSERT ... SELECT n, m / 3      the digits are stored
+    n::text, scale(n)               each row's zeros at the end become visible
+    WHERE n <> m / 3                a stored quotient is compared with a shorter one
+"""
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from phantomdb.core.functions.cast_forms import FREE_SCALE
+from phantomdb.core.functions.numbers.scales import ROUNDING
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.values import Kind, Type
+
+STORED = 1                           # the value has the digits of a table's row
+ROUNDED = 2                          # it is a quotient, a root or the like, of a table's row
+OF_ROWS = 4                          # it depends on a table's row, and not just on groups of them
+_COMPARING = frozenset({"=", "<>", "<", "<=", ">", ">=", "is distinct from", "is not distinct from", "nullif"})
+SHOWING = (Kind.TEXT, Kind.JSON, Kind.ANY)       # kinds in which a numeric shows its digits
+
+
+def column_definitions(tree: plan.Node) -> dict[int, plan.Expression]:
+    """The expression of each column that a node of the tree computes."""
+    definitions: dict[int, plan.Expression] = {}
+    try:
+        for node in walk(tree):
+            for name in ("items", "keys", "aggregates"):
+                for item in getattr(node, name, ()):
+                    if isinstance(item, plan.Item) and item.expression != item.column:
+                        definitions[item.column.id] = item.expression
+    except RecursionError:               # a chain of thousands of terms: the remaining columns stay unknown
+        pass
+    return definitions
+
+
+def is_free(type_: Type) -> bool:
+    """A numeric without declared digits, or an array of them."""
+    return is_free(type_.element) if type_.element is not None else type_.kind is Kind.DECIMAL and (
+        type_.precision is None)
+
+
+def needs_own_digits(query: plan.Query, *, is_stored: bool) -> bool:
+    """`is_stored`: its rows are written to a table."""
+    try:
+        definitions = column_definitions(query.plan)
+        if is_stored and not all(_is_exact(column, definitions) for column in query.columns):
+            return True
+        origins = _Origins(definitions)
+        return any(origins.shows_digits(part) for part in walk(query.plan) if isinstance(part, plan.Call | plan.Cast))
+    except RecursionError:
+        return False
+
+
+def _is_exact(value: plan.Expression, definitions: dict[int, plan.Expression]) -> bool:
+    """Whether both executors give it the same digits."""
+    while isinstance(value, plan.Column) and value.id in definitions:
+        value = definitions[value.id]
+    return not is_free(value.type) or rounded_digits(value, definitions) is not None or (
+        isinstance(value, plan.AggregateCall) and value.name == "sum" and value.arguments[0].type.kind is Kind.INT)
+
+
+def rounded_digits(value: plan.Expression, definitions: Mapping[int, plan.Expression]) -> int | None:
+    """The 2 of round(x, 2), also of a sum or an extreme of such values; None for other expressions."""
+    match value:
+        case plan.Column() if value.id in definitions:
+            return rounded_digits(definitions[value.id], definitions)
+        case plan.AggregateCall(name="sum" | "min" | "max"):
+            return rounded_digits(value.arguments[0], definitions)
+        case plan.Call(name="round" | "trunc", arguments=(_, plan.Literal(value=int(digits)))) if (
+                is_free(value.type) and digits <= FREE_SCALE):
+            return max(digits, 0)
+    return None
+
+
+class _Origins:
+    """Where the values of expressions come from, as the flags above."""
+
+    def __init__(self, definitions: dict[int, plan.Expression]) -> None:
+        self._definitions = definitions
+        self._known: dict[int, int] = {}                     # by the id of the expression
+
+    def shows_digits(self, part: plan.Call | plan.Cast) -> bool:
+        arguments = part.arguments if isinstance(part, plan.Call) else (part.argument,)
+        flags = [self._of(argument) for argument in arguments if is_free(argument.type)]
+        name, result = part.name if isinstance(part, plan.Call) else "", part.type.element or part.type
+        if name in _COMPARING:
+            return any(one & STORED for one in flags) and any(one & ROUNDED for one in flags)
+        return (name == "scale" or (result.kind in SHOWING and name != "to_char")) and any(
+            one & (STORED | ROUNDED) for one in flags)
+
+    def _of(self, value: plan.Expression) -> int:
+        if id(value) not in self._known:
+            self._known[id(value)] = self._find(value)
+        return self._known[id(value)]
+
+    def _find(self, value: plan.Expression) -> int:
+        match value:
+            case plan.Column() if value.id in self._definitions:
+                return self._of(self._definitions[value.id])
+            case plan.Column():
+                return OF_ROWS | STORED * is_free(value.type)
+            case plan.Call():
+                parts = value.arguments
+            case plan.Cast():
+                parts = (value.argument,)
+            case plan.Case():
+                parts = (*[result for _, result in value.branches], value.default)
+            case _:
+                return 0
+        flags = 0
+        for part in parts:
+            flags |= self._of(part)
+        if not is_free(value.type) or rounded_digits(value, self._definitions) is not None:
+            return flags & OF_ROWS
+        return OF_ROWS | ROUNDED if flags and isinstance(value, plan.Call) and value.name in ROUNDING else flags
