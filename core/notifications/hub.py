@@ -115,12 +115,12 @@ class Listener(Subscription[Notification]):
             self.listen_to(channels)
             if since is not None:
                 try:
-                    self._catch_up(since)
+                    self._read_missed(since)
                 except BaseException:
                     self.close()
                     raise
 
-    def _catch_up(self, since: int) -> None:
+    def _read_missed(self, since: int) -> None:
         """Queues what was committed after `since`, and before the channels were added."""
         with closing(open_feed(self._hub.store, messages.PREFIX, since)) as cursor:
             for commit in _commits(cursor):
