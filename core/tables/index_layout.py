@@ -12,7 +12,7 @@ deferred constraint is violated. The value tells the two forms apart, because a 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from decimal import Context, Decimal
 from functools import partial
 from operator import itemgetter
@@ -20,8 +20,9 @@ from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression, only_item
 from phantomdb.core._ext.rows.row_format import ColumnIndex
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.values.key_tuple import KeyCodec
-from phantomdb.core.catalog.keys import id_prefix, id_range
+from phantomdb.core.catalog.keys import ROWS_PREFIX, id_prefix, id_range
 from phantomdb.core.catalog.objects import Index, IndexColumn, IndexState, Table
 from phantomdb.core.errors.statements import ProgramLimitExceeded
 from phantomdb.core.plans.evaluate import compile_expression
@@ -147,8 +148,8 @@ class IndexLayout:
     range may have two bounds, and the entries are in the order of the documents.
     """
 
-    __slots__ = ("_entry_values", "_whole_values", "array_mark", "columns", "entries", "first_value", "index",
-                 "inputs", "keys", "owns_by_value", "plain", "predicate")
+    __slots__ = ("_entry_values", "_marks_stop", "_whole_values", "array_mark", "columns", "entries", "first_value",
+                 "index", "inputs", "keys", "owns_by_value", "plain", "predicate")
 
     def __init__(self, index: Index, table: Table, positions: dict[int, int]) -> None:
         self.index = index
@@ -162,6 +163,7 @@ class IndexLayout:
             self.predicate = compile_expression(index.predicate.bound, positions, _NO_CONTEXT)
             used |= {positions[column] for column in columns_of(index.predicate.bound)}
         self.array_mark = self.keys.prefix + (b"\xff" if self.keys.nulls_first[0] else b"\0")
+        self._marks_stop = after(self.array_mark)
         self._whole_values = [part.evaluate for part, column in zip(parts, index.columns, strict=True)
                               if table.is_flexible and part.is_array and column.path]
         self.inputs = frozenset(used)
@@ -216,6 +218,33 @@ class IndexLayout:
     def row_key(self, key: bytes, value: bytes) -> bytes:
         """The row key that an entry leads to."""
         return value or key[self.keys.codec.skip(key, ID_BYTES):]
+
+    def has_arrays(self, core: TransactionCore) -> bool:
+        """Whether the transaction sees a document with an array at an indexed path."""
+        marks = TransactionKeySpace(core, ROWS_PREFIX).scan(self.array_mark, self._marks_stop, False, 1)
+        return next(iter(marks), None) is not None
+
+    def first_values(self, core: TransactionCore, within: ByteRange, is_reverse: bool, count: int, limit: int
+                     ) -> list[tuple[Any, ...]]:
+        """The first `count` values, as keys store them, of up to `limit` entries of a range."""
+        return [self.keys.codec.decode(key, ID_BYTES)[:count]
+                for key, _ in TransactionKeySpace(core, ROWS_PREFIX).scan(*within, is_reverse, limit)]
+
+    def skip_scan(self, core: TransactionCore, within: ByteRange, is_reverse: bool, count: int
+                  ) -> Iterator[tuple[tuple[Any, ...], ByteRange]]:
+        """The distinct first `count` values in a range, as keys store them, each with the range of its entries. It
+        reads one entry for each, however many there are."""
+        space, keys, (start, stop) = TransactionKeySpace(core, ROWS_PREFIX), self.keys, within
+        while (entry := next(iter(space.scan(start, stop, is_reverse, 1)), None)) is not None:
+            values: tuple[Any, ...] = keys.codec.decode(entry[0], ID_BYTES)[:count]
+            prefix = keys.prefix_of(values)
+            behind = min(after(prefix), stop)
+            if is_reverse:
+                yield values, (max(prefix, start), behind)
+                stop = prefix
+            else:
+                yield values, (entry[0], behind)
+                start = behind
 
 
 class _IndexPart:

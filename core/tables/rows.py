@@ -13,7 +13,9 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from phantomdb.core._ext.rows.session_fields import RowsFields
+from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core.catalog.keys import ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache, fence_key
 from phantomdb.core.tables.layout_cache import LayoutCache
@@ -95,6 +97,10 @@ class TableStore:
         """The rows and the catalog as the transaction sees them."""
         return RowTransaction(transaction, self.catalogs.at(transaction), self.layouts, self.sequences, self.clock)
 
+    def committed_keys(self) -> KeySpace:
+        """The keys of rows and index entries outside any transaction, for estimates."""
+        return KeySpace(self.store.engine, ROWS_PREFIX)
+
 
 class RowTransaction(RowsFields):
     """One for each transaction that touches rows. Like the transaction, it must be used by one thread at a time.
@@ -154,6 +160,10 @@ class RowTransaction(RowsFields):
         if writes or self.transaction.isolation != "read committed":
             for relation in relations:
                 self.fence(relation)
+
+    def read_catalog_version(self) -> None:
+        """Counts the catalog as read, for a result that depends on the absence of a relation, which has no fence."""
+        self.catalog_space.get(VERSION_KEY)
 
     # ---- rows
 

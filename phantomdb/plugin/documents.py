@@ -1,4 +1,4 @@
-"""Documents: their stored form and order, compiled filters and groupings, and the fields of collections."""
+"""Documents: stored form and order, compiled filters, groupings, scans and writes, and the fields of collections."""
 from phantomdb.plugin._names import publish
 
 __all__, __getattr__ = publish(globals(), {
@@ -7,6 +7,9 @@ __all__, __getattr__ = publish(globals(), {
     "phantomdb.core._ext.values.field_path": "EXACT, LONG, NUMBER",
     "phantomdb.core._ext.rows.documents.matcher": "Matcher",
     "phantomdb.core._ext.rows.documents.groups": "Grouping",
+    "phantomdb.core._ext.rows.documents.rows": "COUNT, DOCUMENTS, ROWS",
+    "phantomdb.core._ext.rows.documents.scan": "DocumentScan",
+    "phantomdb.core._ext.rows.documents.writer": "DocumentWriter",
     "phantomdb.core.values.bson_classes": "DECIMAL_CONTEXT, InvalidDocument, write_regex",
     "phantomdb.core.functions.documents.matching": "NAME as MATCH_FUNCTION",
     "phantomdb.core.functions.documents.fields": "floats",

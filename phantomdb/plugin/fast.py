@@ -12,6 +12,7 @@ __all__, __getattr__ = publish(globals(), {
     "phantomdb.core._ext.rows.row_reader": "STALE",
     "phantomdb.core._ext.rows.row_reads": "RangeQuery",
     "phantomdb.core._ext.rows.routine_values": "IS_NULL, WHOLE, Arguments",
+    "phantomdb.core._ext.rows.writes": "begin as begin_fenced",
     "phantomdb.core.catalog.storage": "version_row",
     "phantomdb.core.support.shortcuts": "Reason",
 })

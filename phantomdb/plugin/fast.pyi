@@ -11,10 +11,11 @@ from phantomdb.core._ext.rows.statement_runs import GuardedRun, KnownTexts, RunC
 from phantomdb.core._ext.rows.row_reader import STALE
 from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
+from phantomdb.core._ext.rows.writes import begin as begin_fenced
 from phantomdb.core.catalog.storage import version_row
 from phantomdb.core.support.shortcuts import Reason
 
 __all__ = [
     "CONTROL_TAGS", "IS_NULL", "STALE", "WHOLE", "Arguments", "Attempt", "Control", "FastChange", "FastQuery",
     "FastRead", "FastStatement", "GuardedRun", "KnownTexts", "NeedsSession", "RangeQuery", "Reason", "RunCounter",
-    "SessionChange", "needs_session", "prepare_fast", "version_row"]
+    "SessionChange", "begin_fenced", "needs_session", "prepare_fast", "version_row"]

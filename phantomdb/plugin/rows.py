@@ -4,6 +4,11 @@ from phantomdb.plugin._names import publish
 __all__, __getattr__ = publish(globals(), {
     "phantomdb.core.tables.rows": "DEFAULT, HIDDEN, RowTransaction, utc_now",
     "phantomdb.core.tables.statement": "RowStatement",
+    "phantomdb.core.tables.writer": "TableWriter",
+    "phantomdb.core.tables.rules": "rules_of",
+    "phantomdb.core._ext.rows.row_changes": "require_unchanged",
+    "phantomdb.core._ext.storage.transactions.transaction": "TransactionCore",
+    "phantomdb.core.tables.layout": "TableLayout",
     "phantomdb.core.tables.index_layout": "Row",
     "phantomdb.core.tables.row_triggers": "fire_for_truncate",
     "phantomdb.core.query.changes.locking": "lock_table",

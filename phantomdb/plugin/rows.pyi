@@ -3,6 +3,11 @@
 """Rows without a plan, their changes, and subscriptions."""
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN, RowTransaction, utc_now
 from phantomdb.core.tables.statement import RowStatement
+from phantomdb.core.tables.writer import TableWriter
+from phantomdb.core.tables.rules import rules_of
+from phantomdb.core._ext.rows.row_changes import require_unchanged
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.index_layout import Row
 from phantomdb.core.tables.row_triggers import fire_for_truncate
 from phantomdb.core.query.changes.locking import lock_table
@@ -18,5 +23,6 @@ from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
 
 __all__ = [
     "DEFAULT", "FEW_ROWS", "HIDDEN", "LOGICAL_BITS", "BoundQuery", "ChangeStream", "LiveQuery", "LiveUpdate", "Row",
-    "RowBatch", "RowChange", "RowStatement", "RowTransaction", "Subscription", "analyze", "counted",
-    "fire_for_truncate", "lock_table", "moment_of", "past_timestamp", "row_count", "stable_defaults", "utc_now"]
+    "RowBatch", "RowChange", "RowStatement", "RowTransaction", "Subscription", "TableLayout", "TableWriter",
+    "TransactionCore", "analyze", "counted", "fire_for_truncate", "lock_table", "moment_of", "past_timestamp",
+    "require_unchanged", "row_count", "rules_of", "stable_defaults", "utc_now"]

@@ -6,7 +6,6 @@ import re
 import runpy
 import subprocess
 import sys
-import tomllib
 from importlib import import_module
 from pathlib import Path
 
@@ -17,7 +16,6 @@ from phantomdb.plugin.frontend import service
 from tests.support.paths import ROOT
 
 MAKER = runpy.run_path(str(ROOT / "docs" / "make_plugin.py"))
-EXCEPTIONS_MAX = 32                       # imports of the core by frontends, extensions included; never raise it
 IMPORT = re.compile(r"^\s*(?:from|c?import)\s+(phantomdb\b[\w.]*|\.\.\.[\w.]*)", re.MULTILINE)
 # db.sql(), db.graphql() and db.collection() are a program's way to name a frontend.
 METHODS_OF_PROGRAMS = {"core/database.py", "core/transactions.py", "core/query/sessions/methods.py"}
@@ -44,19 +42,14 @@ def test_importing_the_interface_loads_nothing_of_the_core() -> None:
     assert not [name for name in loaded if name.startswith(("phantomdb.core", "phantomdb.frontends"))]
 
 
-def test_only_the_listed_modules_import_more_than_the_interface() -> None:
+def test_no_frontend_imports_more_than_the_interface() -> None:
     """Cython, stubs and imports of extensions count, too."""
-    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["importlinter"]["contracts"]
-    (listed,) = [each["ignored_imports"] for each in contracts if each["name"].startswith("frontends use")]
     found = set()
     for path in sources("frontends"):
         parts = ("phantomdb", *path.relative_to(ROOT).with_suffix("").parts)
         found |= {(".".join(parts), module) for module in IMPORT.findall(path.read_text("utf-8"))
                   if not module.startswith(("phantomdb.plugin", ".".join(parts[:3])))}
-    importers = {importer for importer, _ in found}
-    assert importers <= {line.split()[0] for line in listed}
-    assert all(importer.startswith("phantomdb.frontends.document.") for importer in importers)
-    assert len(found) <= EXCEPTIONS_MAX
+    assert not found
 
 
 def test_the_core_names_no_frontend() -> None:

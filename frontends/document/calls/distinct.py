@@ -3,17 +3,13 @@ it."""
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
-from phantomdb.core._ext.rows.documents.rows import ROWS
-from phantomdb.core._ext.rows.documents.scan import DocumentScan
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.tables.index_layout import ID_BYTES, IndexLayout, after
 from phantomdb.frontends.document.sorting import path_values
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin.catalog import IndexState
+from phantomdb.plugin.documents import ROWS, DocumentScan
+from phantomdb.plugin.indexes import IndexLayout
 from phantomdb.plugin.values import JSON_NULL
 
 
@@ -36,16 +32,11 @@ class _Alike(Exception):
 
 
 def _each(documents: PlainDocuments, index: IndexLayout, path: tuple[str, ...]) -> Iterator[Document]:
-    space, keys = TransactionKeySpace(documents.core, ROWS_PREFIX), index.keys
-    start, stop = keys.all_values()
-    while (entry := next(iter(space.scan(start, stop, False, 1)), None)) is not None:
-        value: Any = keys.codec.decode(entry[0], ID_BYTES)[0]
+    for (value,), entries in index.skip_scan(documents.core, index.keys.all_values(), False, 1):
         if isinstance(value, dict | list):
             raise _Alike
-        start, behind = entry[0], after(keys.prefix_of((value,)))
-        scan = DocumentScan(documents.plain, documents.core, None, keys.codec, [(start, behind)])
+        scan = DocumentScan(documents.plain, documents.core, None, index.keys.codec, [entries])
         while batch := scan.fetch(1, ROWS):
             yield batch[0][2]
             if not (value is None or value is JSON_NULL) or None in path_values(batch[0][2], path):
                 break                                  # null and a missing field share a key: read on until one is null
-        start = behind

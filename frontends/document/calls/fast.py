@@ -8,10 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.rows.documents.rows import DOCUMENTS, ROWS
-from phantomdb.core._ext.rows.documents.writer import DocumentWriter
-from phantomdb.core._ext.rows.writes import begin
-from phantomdb.core.tables.rules import rules_of
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.filters.compiler import PLAIN
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
@@ -20,11 +16,13 @@ from phantomdb.frontends.document.storage.tables import ID, DocumentTable, docum
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin.access import Role
 from phantomdb.plugin.catalog import IndexState
-from phantomdb.plugin.fast import STALE, FastChange, RunCounter
+from phantomdb.plugin.documents import DOCUMENTS, ROWS, DocumentWriter
+from phantomdb.plugin.fast import STALE, FastChange, RunCounter, begin_fenced
+from phantomdb.plugin.rows import rules_of
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.plugin.catalog import Catalog, Table
+    from phantomdb.plugin.rows import TransactionCore
     from phantomdb.plugin.sessions import Session
 
 T = TypeVar("T")
@@ -149,4 +147,4 @@ class FastCollection(FastChange):
         if not self._is_open_to(session):
             return None
         store = session.engine.store
-        return begin(store.engine, False, store.transaction_bytes, self.version_row, self.fences[0])
+        return begin_fenced(store.engine, False, store.transaction_bytes, self.version_row, self.fences[0])

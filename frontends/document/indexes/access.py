@@ -4,7 +4,7 @@
 
 The core's planner chooses the index (planning/access.py): this module turns conjuncts of a filter into its terms, and
 its answer into ranges of keys. The whole filter tests each document again, so a range may be too wide, but never too
-narrow. An index that has arrays (IndexLayout.array_mark) has several entries for a document: then a range has only one
+narrow. An index that has arrays (IndexLayout.has_arrays) has several entries for a document: then a range has only one
 bound, and no order.
 
 The choices are cached by the shape of filter and sort, since only the ranges depend on the values. There are no
@@ -19,21 +19,30 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from phantomdb.core.query.planning.access import ENTRY_COST, START_COST, Access, Figures, candidates_for_terms
-from phantomdb.core.query.planning.access_terms import Choice, Term
-from phantomdb.core.query.planning.selectivity import fraction_of
-from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST
-from phantomdb.core.tables.index_layout import ByteRange, IndexLayout, after
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
 from phantomdb.frontends.document.storage.tables import DocumentTable
 from phantomdb.plugin.catalog import ColumnStatistics, Index, IndexState, Table
+from phantomdb.plugin.indexes import (
+    ENTRY_COST,
+    ROW_COST,
+    SORT_COST,
+    START_COST,
+    Access,
+    ByteRange,
+    Choice,
+    Figures,
+    IndexLayout,
+    Term,
+    candidates_for_terms,
+    fraction_of,
+)
 from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import ANY
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+    from phantomdb.plugin.rows import TransactionCore
 
 Sort = Sequence[tuple[str, int]]
 _OPERATORS = {"eq": "=", "missing": "=", "in": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}
@@ -82,19 +91,19 @@ class _Candidate(Struct):
         return min(cost, START_COST + each * limit / share) if limit else cost
 
 
-def choose(space: TransactionKeySpace, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any,
+def choose(core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any,
            figures: Figures) -> AccessPath:
     """The cheapest access path. BadValue: there is no index as `hint` says."""
     if not filter_.choices or hint is not None:
-        return _single(space, table, filter_, sort, limit, hint, figures)[0]
+        return _single(core, table, filter_, sort, limit, hint, figures)[0]
     # A limit may still read everything if few documents match: only a known number of matches makes it cheap.
-    best, least, most = _single(space, table, filter_, sort, 0, None, figures)
+    best, least, most = _single(core, table, filter_, sort, 0, None, figures)
     for clauses in filter_.choices:
         cost, count = SORT_COST if sort else 0.0, 0.0
         parts: list[AccessPath] = []
         for clause in clauses:
             access_path, own, matches = _single(
-                space, table, Filter(TRUE, (*filter_.conjuncts, *clause)), (), 0, None, figures)
+                core, table, Filter(TRUE, (*filter_.conjuncts, *clause)), (), 0, None, figures)
             cost += own
             count += matches
             parts.append(access_path)
@@ -103,12 +112,12 @@ def choose(space: TransactionKeySpace, table: DocumentTable, filter_: Filter, so
         else:
             best, least, most = AccessPath(parts=parts), cost, min(most, count)
     if limit:
-        access_path, cost, _ = _single(space, table, filter_, sort, limit, None, figures, most)
+        access_path, cost, _ = _single(core, table, filter_, sort, limit, None, figures, most)
         best = access_path if cost < least else best
     return best
 
 
-def _single(space: TransactionKeySpace, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any,
+def _single(core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any,
             figures: Figures, most: float = math.inf) -> tuple[AccessPath, float, float]:
     """(cheapest access path by one index, its cost, upper bound of the matches). `most`: a bound that is known
     already."""
@@ -124,7 +133,7 @@ def _single(space: TransactionKeySpace, table: DocumentTable, filter_: Filter, s
         choices = _choices(table, filter_, sort, limit, hint, figures)
         if shape is not None:
             table.shapes.put(shape, (figures, choices))
-    access_paths = [_access_path(space, table, choice, filter_.conjuncts, bool(sort)) for choice in choices]
+    access_paths = [_access_path(core, table, choice, filter_.conjuncts, bool(sort)) for choice in choices]
     if len(access_paths) == 1 and not filter_.choices and filter_.tree != TRUE:
         return access_paths[0], 0.0, most                    # the cost is not needed
     counts = [_read_count(table, choice, access_path, figures)
@@ -256,7 +265,7 @@ def _direction(table: DocumentTable, access: Access, sort: Sort) -> bool | None:
 
 # -------------------------------------------------------------------- ranges
 
-def _access_path(space: TransactionKeySpace, table: DocumentTable, choice: _Candidate, conjuncts: Sequence[Conjunct],
+def _access_path(core: TransactionCore, table: DocumentTable, choice: _Candidate, conjuncts: Sequence[Conjunct],
                  is_sorted: bool) -> AccessPath:
     access, layout = choice.access, table.layout
     if access.choices:
@@ -268,7 +277,7 @@ def _access_path(space: TransactionKeySpace, table: DocumentTable, choice: _Cand
     low, high = (None if bound is None else bound.value for bound in bounds)
     denied = [bound for bound in bounds if bound is not None and bound.denies]
     if index is not None and not access.is_once:
-        has_arrays = next(iter(space.scan(index.array_mark, after(index.array_mark), False, 1)), None) is not None
+        has_arrays = index.has_arrays(core)
         if has_arrays and low is not None and not _is_of_one_element(*bounds):
             high = None
     equal = [[_value(item, conjuncts, at) for at, item in enumerate(value.items)] if isinstance(value, Choice)

@@ -17,9 +17,6 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.tables.index_layout import ID_BYTES, after
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.operands import whole
@@ -56,8 +53,7 @@ class FirstOfGroups(Struct):
         if documents.table.index_keys(access.index.index)[count][0] != self.path or (
                 filter_.tree != TRUE and (len(filter_.conjuncts) != count or filter_.choices)):
             return None
-        keys = [access.index.keys.codec.decode(entry, ID_BYTES)[:count + 1] for entry, _ in TransactionKeySpace(
-            documents.core, ROWS_PREFIX).scan(*access.ranges[0], access.is_reverse, SEEN_ENTRIES)]
+        keys = access.index.first_values(documents.core, access.ranges[0], access.is_reverse, count + 1, SEEN_ENTRIES)
         if len(keys) < LEAST_ALIKE * sum(1 for _ in itertools.groupby(keys)):
             return None
         return replace(access, is_reverse=access.is_reverse != self.is_last)
@@ -65,21 +61,12 @@ class FirstOfGroups(Struct):
     def read(self, documents: Documents, filter_: Filter, access: AccessPath) -> Iterator[Match] | None:
         """None: one key in the index stands for several values."""
         assert isinstance(documents, PlainDocuments) and access.index is not None and access.planned is not None
-        space, keys = TransactionKeySpace(documents.core, ROWS_PREFIX), access.index.keys
-        count = len(access.planned.equal)
-        (start, stop), matches = access.ranges[0], list[Match]()
+        count, matches = len(access.planned.equal), list[Match]()
         documents.first_batch = 1
-        while (entry := next(iter(space.scan(start, stop, access.is_reverse, 1)), None)) is not None:
-            values: Any = keys.codec.decode(entry[0], ID_BYTES)[:count + 1]
+        for values, entries in access.index.skip_scan(documents.core, access.ranges[0], access.is_reverse, count + 1):
             if not _is_exact(values[-1]):
                 return None
-            first = keys.prefix_of(values)
-            group = replace(access, ranges=[(max(first, start), min(after(first), stop))])
-            matches += itertools.islice(documents.read(group, filter_), 1)
-            if access.is_reverse:
-                stop = first
-            else:
-                start = after(first)
+            matches += itertools.islice(documents.read(replace(access, ranges=[entries]), filter_), 1)
         return iter(matches)
 
     def stage(self, documents: Documents, access: AccessPath) -> Document:

@@ -16,12 +16,6 @@ from typing import TYPE_CHECKING, Any
 from bson import ObjectId
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.documents.rows import COUNT, ROWS
-from phantomdb.core._ext.rows.documents.scan import DocumentScan
-from phantomdb.core._ext.rows.row_changes import require_unchanged
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.tables.writer import TableWriter
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import ConstraintFailure, DuplicateKey
 from phantomdb.frontends.document.expressions.base import CHECK
@@ -32,13 +26,13 @@ from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.sizes import check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin.documents import Matcher
+from phantomdb.plugin.documents import COUNT, ROWS, DocumentScan, Matcher
 from phantomdb.plugin.errors import IntegrityViolation, PhantomError, RowNotWanted, UniqueViolation
-from phantomdb.plugin.rows import Row, RowStatement, RowTransaction, utc_now
+from phantomdb.plugin.rows import Row, RowStatement, RowTransaction, TableWriter, require_unchanged, utc_now
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.documents.writer import DocumentWriter
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.plugin.documents import DocumentWriter
+    from phantomdb.plugin.rows import TransactionCore
     from phantomdb.plugin.sessions import QueryEngine
 
 FIRST_BATCH = 20                         # documents read at once: few at first, then more
@@ -212,7 +206,7 @@ class RowDocuments(Documents):
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
         self._keep_time(filter_)
-        return choose(self.rows.unguarded.space, self.table, filter_, sort, limit, hint,
+        return choose(self.rows.transaction.core, self.table, filter_, sort, limit, hint,
                       self.engine.figures.of(self.table.table))
 
     def read_single(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None) -> Iterator[Match]:
@@ -330,8 +324,7 @@ class PlainDocuments(Documents):
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
         self._keep_time(filter_)
-        return choose(TransactionKeySpace(self.core, ROWS_PREFIX), self.table, filter_, sort, limit, hint,
-                      self.engine.figures.of(self.table.table))
+        return choose(self.core, self.table, filter_, sort, limit, hint, self.engine.figures.of(self.table.table))
 
     def scan(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None = None) -> DocumentScan:
         """The scan of an access path without parts; `wanted`: as for read()."""

@@ -5,7 +5,6 @@ from typing import TYPE_CHECKING
 
 from pymongo.errors import InvalidName
 
-from phantomdb.core.catalog.keys import VERSION_KEY
 from phantomdb.frontends.document.indexes.names import stored_name
 from phantomdb.plugin.access import Role
 from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Table
@@ -40,7 +39,7 @@ def table_in(session: Session, rows: RowTransaction, name: str) -> Table | None:
     """find() in a transaction. A missing collection counts as read, like an empty one."""
     table = find(session, rows.catalog, name)
     if table is None:
-        rows.catalog_space.get(VERSION_KEY)
+        rows.read_catalog_version()
     return table
 
 

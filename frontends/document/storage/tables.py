@@ -18,16 +18,11 @@ from typing import Any, NamedTuple
 from bson import ObjectId, Regex
 from bson.json_util import loads
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.tables.index_layout import ByteRange, OrderedKeys
-from phantomdb.core.tables.layout import TableLayout
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
 from phantomdb.frontends.document.filters.compiler import Filter, Tree
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
 from phantomdb.frontends.document.filters.validators import Validator
-from phantomdb.frontends.document.indexes.key_ranges import class_range, denied_ranges
 from phantomdb.frontends.document.indexes.names import ID_INDEX, shown_name
 from phantomdb.frontends.document.indexes.partial import has_all
 from phantomdb.frontends.document.values import MISSING, Document
@@ -35,7 +30,8 @@ from phantomdb.plugin.catalog import FLEXIBLE_KEY, Index, IndexState, Table
 from phantomdb.plugin.documents import decode_document, encode_document, is_exact_in_keys, tree_in
 from phantomdb.plugin.errors import QueryError
 from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.rows import DEFAULT, HIDDEN, Row
+from phantomdb.plugin.indexes import ByteRange, OrderedKeys, class_range, denied_ranges
+from phantomdb.plugin.rows import DEFAULT, HIDDEN, Row, TableLayout
 from phantomdb.plugin.sessions import QueryEngine
 from phantomdb.plugin.values import ANY, JSON, JSON_NULL, CastContext, Kind, Type, Value, can_cast, caster, type_of
 
@@ -59,7 +55,7 @@ class DocumentTable:
         self.plain = layout.document_rows(engine.store.engine)          # None: only rows can be used
         self.validator = Validator(loads(self.table.validator)) if self.table.validator else None
         self.has_partial_indexes = any(index.predicate is not None for index in self.table.indexes)
-        self.keys = KeySpace(engine.store.engine, ROWS_PREFIX)               # as committed, to estimate by
+        self.keys = engine.tables.committed_keys()
         self.shapes: Bounded[Any, Any] = Bounded(CACHED_SHAPES)
 
     # ---- indexes, for access.py

@@ -1,4 +1,4 @@
-"""The ranges of index keys for a comparison in a filter, which matches only values of the same class as its bound."""
+"""The ranges of keys for a comparison of documents, which matches only values of the same class as its bound."""
 from __future__ import annotations
 
 import math
