@@ -6,6 +6,7 @@ import re
 import subprocess
 from collections import Counter
 from collections.abc import Callable, Iterator
+from functools import cache
 from graphlib import TopologicalSorter
 from pathlib import Path
 
@@ -180,6 +181,24 @@ def links(path: Path, text: str) -> Iterator[Problem]:
                 yield number, f"links to {target}, which is not there"
 
 
+NAMED_PATH = re.compile(r"`((?:core|frontends|cluster|phantomdb|tests)/[\w./-]*|\w[\w/]*\.(?:py|pyx|pxd))`")
+
+
+def named_paths(path: Path, text: str) -> Iterator[Problem]:
+    """The modules and folders that the manual names are there. A path may leave out its beginning."""
+    if path.suffix != ".md" or path.is_relative_to(ROOT / "tests"):          # those pages name other projects' files
+        return
+    for number, line in enumerate(text.splitlines(), 1):
+        for name in NAMED_PATH.findall(line):
+            if f"/{name.rstrip('/')}/" not in _all_paths() and not (ROOT / name).exists():
+                yield number, f"names {name}, which is not there"
+
+
+@cache
+def _all_paths() -> str:
+    return "\n".join(f"/{path.relative_to(ROOT).as_posix()}/" for path in project_files())
+
+
 def support_by_name(path: Path, text: str) -> Iterator[Problem]:
     """What tests share they import from tests.support."""
     if not (is_python(path) and path.is_relative_to(ROOT / "tests")):
@@ -192,7 +211,7 @@ def support_by_name(path: Path, text: str) -> Iterator[Problem]:
 
 
 RULES: list[Rule] = [layout, header, exception_clauses, banned, portable, layers, no_sockets, unused_imports, links,
-                     support_by_name]
+                     named_paths, support_by_name]
 
 
 @pytest.mark.parametrize("rule", RULES, ids=lambda rule: rule.__name__)
@@ -227,6 +246,8 @@ def test_each_file_keeps_the_rule(rule: Rule) -> None:
     (no_sockets, "core/_ext/a.pyx", 'cdef extern from "<sys/socket.h>" nogil:\n'),
     (unused_imports, "a.pyx", "from .status cimport (fail,\n                      raise_status)\nfail()\n"),
     (links, "a.md", "see [this](no-such-page.md)\n"),
+    (named_paths, "a.md", "see `tests/no_such_folder/`\n"),
+    (named_paths, "a.md", "see `storage/no_such_module.pyx`\n"),
     (support_by_name, "tests/a.py", "sys.path.insert(0, here)\n"),
     (support_by_name, "tests/a.py", "from tests.core.test_database import run\n"),
 ])

@@ -1,7 +1,7 @@
 """The groups that hold spread tables: docs/cluster.md. Each is one more replicated store, on some of the nodes.
 
     the root's leader   view.py --> placement.py, balancer.py, orders.py --> map.py, a row of the root
-    each node           the map --> keeper.py opens and removes replicas (folders.py, budgets.py) --> reports.py
+    each node           the map --> keeper.py opens and removes replicas (folders.py, stores.py) --> reports.py
     a group's leader    the map --> steering.py changes members, and hands over
     a split             the map --> splits.py at each replica --> reports.py --> the map has both halves
 

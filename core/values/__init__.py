@@ -14,7 +14,7 @@
     timestamptz  datetime.datetime, UTC            by microsecond
     interval     Interval                          30 days a month, 24 hours a day
     uuid         uuid.UUID                         byte by byte
-    json         dict, list, str, int, ...         core/documents.py
+    json         dict, list, str, int, ...         by class, then value (key_tuple.pyx)
     array        list of one element type          element by element, the shorter first
 
 Types are values that can be compared and hashed. The numbers of Kind are stored on disk and never change.

@@ -5,7 +5,7 @@
     to_text(value, type)                        as PostgreSQL prints it
 
 `caster` looks up the pair of kinds in a table of factories; _READERS read text and _WRITERS write it. coercion.py
-decides whether a cast is allowed in its context. vector/casts.py has DuckDB's form of each cast.
+decides whether a cast is allowed in its context. functions/cast_forms.py has DuckDB's form of each cast.
 """
 from __future__ import annotations
 

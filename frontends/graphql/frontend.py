@@ -1,6 +1,6 @@
 """The GraphQL frontend: runs a request and returns the bytes of its response.
 
-    text -> Operation (operations.py) -> a plan for each root field (compiler.py) -> rows -> JSON (_ext/json_writer)
+    text -> Operation (operations.py) -> a plan for each root field (compiler.py) -> rows -> JSON (json_writer.pyx)
 
 All fields of an operation read one snapshot, and those of a mutation are one transaction. The schema is that of the
 catalog in this transaction. A repeated request is neither parsed nor compiled again (cache.py).

@@ -4,9 +4,9 @@
     moment of the session           (zone, timestamp)   -> microseconds since 1970 at which a clock in it shows that
     local clock in a zone, moment in a zone             the same; the zone is written as in AT TIME ZONE
 
-The rules are those of functions/zones.py. A zone keeps one offset for months, so the offset is looked up at both ends
-of each day that occurs; where the two differ, of each quarter of an hour; and for the rest row by row. (No zone changes
-its offset and changes back within a day.)
+The rules are those of functions/moments/zones.py. A zone keeps one offset for months, so the offset is looked up at
+both ends of each day that occurs; where the two differ, of each quarter of an hour; and for the rest row by row. (No
+zone changes its offset and changes back within a day.)
 """
 from __future__ import annotations
 

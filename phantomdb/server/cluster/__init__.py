@@ -11,4 +11,5 @@
     status.py        the cluster as one node sees it; figures.py and operations.py show that over HTTP
     relay.py         forwards HTTP to the leader, and waits for none that has a successor (succession.py)
     request_term.py  ends an HTTP request's statements with the term
+    groups/          its part in the groups that hold spread tables
 """
