@@ -354,8 +354,10 @@ class ColumnCopies:
                 self._engine.vector.close_idle()             # their prepared statements keep the file open
 
     def stop(self) -> None:
-        """Begins no more work."""
+        """Begins no more work, and lets the upkeep end its round: a copy whose change is interrupted is lost."""
         self._stopped.set()
+        if self._thread is not None and self._thread is not threading.current_thread():
+            self._thread.join(STOP_S)
 
     def close(self) -> None:
         """Saves the copies, so that the next program finds them. Call it when statements have been stopped."""

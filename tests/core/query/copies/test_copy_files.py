@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 import sys
+import threading
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -15,7 +16,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.maintenance import repair
-from phantomdb.core.query.copies import files
+from phantomdb.core.query.copies import files, keeper, writes
 from phantomdb.core.query.vector import results
 from phantomdb.core.query.vector.connections import DuckConnection
 from tests.support.tables.copied import ROWS, TOTAL, ask, by_copy, files_of, fill, made, ways
@@ -35,6 +36,29 @@ def test_the_next_program_finds_the_copy(db: phantomdb.Database, tmp_path: Path)
         with phantomdb.open(tmp_path / "db", durability="none") as again:
             assert by_copy(again) == [(ROWS, ROWS + number)] and made(again) == 0
             again.sql("UPDATE t SET a = a + 1 WHERE id = 1")
+
+
+@pytest.mark.usefixtures("eager")
+def test_closing_lets_the_upkeep_finish_its_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in (("TICK_S", 0.01), ("PENDING_CHANGES", 0), ("STOP_S", 600.0)):
+        monkeypatch.setattr(keeper, name, value)
+    has_begun, update = threading.Event(), writes.update
+
+    def slowly(connection: DuckConnection, *arguments: Any) -> int:
+        has_begun.set()
+        assert copies._stopped.wait(120)
+        connection.execute("SELECT max(hash(i)) FROM range(50000000) AS g(i)")       # long enough to be interrupted
+        return update(connection, *arguments)
+
+    monkeypatch.setattr(writes, "update", slowly)
+    with phantomdb.open(tmp_path / "db", durability="none") as db:
+        fill(db)
+        by_copy(db)
+        copies = db.queries.copies
+        db.sql("UPDATE t SET a = 2 WHERE id = 1")
+        assert has_begun.wait(120)
+    with phantomdb.open(tmp_path / "db", durability="none") as db:
+        assert by_copy(db) == [(ROWS, ROWS + 1)] and made(db) == 0
 
 
 def test_a_stored_copy_catches_up_with_other_programs(folder: Path) -> None:
