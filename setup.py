@@ -57,6 +57,7 @@ else:
     COMPILE += ["-O2", "-g0", "-fno-plt", "-DCYTHON_COMPRESS_STRINGS=0",
                 '-DCYTHON_SMALL_CODE=__attribute__((cold, optimize("O0")))', "-Wno-unknown-attributes"]
 # Loops over bytes gain from -O3. The other extensions mostly call Python, and would only take longer to compile.
+# Less than this costs speed: with -O2 for these and less inlining, a statement takes 4 to 6 % more instructions.
 PLAIN_C = "phantomdb.core._ext.storage.", "phantomdb.core._ext.values."
 LINK = ["-pthread"]
 LAST_LINE = b"#endif /* Py_PYTHON_H */\n"             # of the C that Cython generates
@@ -139,6 +140,8 @@ class BuildExtensions(build_ext):
             self.extensions = [extension for extension in self.extensions if not extension.name.startswith(PROBES)]
         self._remove_leftovers()
         started = time.time()
+        if not any(BUILD.rglob("*.c")):
+            print(f"   translating {len(self.extensions)} extensions to C, {JOBS} at a time", flush=True)
         complaints = self._cythonize()
         try:
             if complaints and STRICT:
