@@ -54,7 +54,7 @@ if CHECKED:
     COMPILE += ["-O1", "-g", "-DPHANTOMDB_DEBUG=1", "-UNDEBUG"]
 else:
     # What runs once, at import, is long and not worth optimizing. Clang does not know the attribute.
-    COMPILE += ["-O2", "-g0", "-fno-plt", "-DCYTHON_COMPRESS_STRINGS=0",
+    COMPILE += ["-O2", "-g0", *(["-fno-plt"] if sys.platform == "linux" else []), "-DCYTHON_COMPRESS_STRINGS=0",
                 '-DCYTHON_SMALL_CODE=__attribute__((cold, optimize("O0")))', "-Wno-unknown-attributes"]
 # Loops over bytes gain from -O3. The other extensions mostly call Python, and would only take longer to compile.
 # Less than this costs speed: with -O2 for these and less inlining, a statement takes 4 to 6 % more instructions.
