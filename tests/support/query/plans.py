@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator, Sequence
-from functools import cache
 from typing import Any
 
 import pyarrow as pa
+import pytest
 
 from phantomdb.core.functions import registry
 from phantomdb.core.plans import plan as p
@@ -163,13 +163,13 @@ def _split(text: str, separator: str) -> list[tuple[str, int]]:
     return [(part, number) for number, part in enumerate(text.split(separator))]
 
 
-@cache
-def register_product() -> None:
-    """test_product(int), an aggregate, and test_split(text, text), a table of two columns."""
+def register_product(patch: pytest.MonkeyPatch) -> None:
+    """test_product(int), an aggregate, and test_split(text, text), a table of two columns, until the test ends."""
     kind = registry.FunctionKind
-    registry.register(registry.Overload("test_product", kind.AGGREGATE, (INT,), INT, _Product))
-    registry.register(registry.Overload("test_split", kind.TABLE, (TEXT, TEXT), TEXT, _split,
-                                        columns=(("part", TEXT), ("number", INT))))
+    for overload in (registry.Overload("test_product", kind.AGGREGATE, (INT,), INT, _Product),
+                     registry.Overload("test_split", kind.TABLE, (TEXT, TEXT), TEXT, _split,
+                                       columns=(("part", TEXT), ("number", INT)))):
+        patch.setitem(registry._OVERLOADS, overload.name, [overload])
 
 
 def executor(memory_limit_bytes: int = 256 << 20, **more: Any) -> VectorExecutor:

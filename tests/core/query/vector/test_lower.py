@@ -308,8 +308,8 @@ def test_aggregates_are_computed_by_group(run: Runner) -> None:
     assert run.sorted(computed) == [(False, "const", 4), (True, "const", 1)]
 
 
-def test_an_aggregate_in_python_runs_by_group_and_window(run: Runner) -> None:
-    plans.register_product()
+def test_an_aggregate_in_python_runs_by_group_and_window(run: Runner, monkeypatch: pytest.MonkeyPatch) -> None:
+    plans.register_product(monkeypatch)
     scan = run.source.add(INT, INT, rows=[(1, 3), (1, N), (1, 4), (2, N), (1, 4)])
     k, v = outputs(scan)
     node = p.Aggregate(scan, items(k), items(
@@ -551,8 +551,8 @@ def test_a_common_table_over_a_stream_is_read_twice(run: Runner) -> None:
 
 # -------------------------------------------------------------------- table functions
 
-def test_table_functions_yield_their_rows(run: Runner) -> None:
-    plans.register_product()
+def test_table_functions_yield_their_rows(run: Runner, monkeypatch: pytest.MonkeyPatch) -> None:
+    plans.register_product(monkeypatch)
     series = p.TableFunction("generate_series", (value(2), value(4)), columns(INT), column(BIGINT))
     assert run(series) == [(2, 1), (3, 2), (4, 3)]
     assert run(p.TableFunction("generate_series", (value(2), null()), columns(INT))) == []
