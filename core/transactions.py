@@ -14,17 +14,22 @@ from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Trans
 from phantomdb.core.support.hints import hide
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.work import BuildIndex
     from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.frontends.interfaces import GraphqlResponse
     from phantomdb.core.instance import Instance, Use
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.session import Savepoint, Session
+    from phantomdb.core.query.sessions.state import EndedTransaction
     from phantomdb.core.storage.store import LocalStore
 
 
 class Transaction(KeyTransaction):
     """A unit of work that takes effect completely or not at all, isolated from others. As a context manager it commits
-    at the end of the block, or rolls back on an exception. Use it in one thread at a time."""
+    at the end of the block, or rolls back on an exception. Use it in one thread at a time. After its end,
+    it and all that was got from it raise TransactionClosed; results that are already computed stay readable."""
+
+    _ended: EndedTransaction | None = None               # None: the caller of use() may use the session again
 
     def __init__(self, store: LocalStore, prefix: int, isolation: Isolation, age: int | None, instance: Instance,
                  use: Use | None) -> None:
@@ -54,7 +59,7 @@ class Transaction(KeyTransaction):
         finally:
             self._locks.release_all(self._holder)
             if session is not None:
-                later = session.leave()
+                later = self._leave(session)
         if session is not None:
             session.build(later)
         self._use = None
@@ -65,9 +70,16 @@ class Transaction(KeyTransaction):
         self.core.rollback()
         self._locks.release_all(self._holder)
         if self._session is not None:
-            self._session.leave()
+            self._leave(self._session)
             self._session = None
         self._use = None
+
+    def _leave(self, session: Session) -> list[BuildIndex]:
+        try:
+            return session.leave()
+        finally:
+            if self._ended is not None:
+                session.end_for_good(self._ended)
 
     @contextmanager
     def savepoint(self) -> Iterator[None]:
@@ -105,7 +117,9 @@ class Transaction(KeyTransaction):
         """The frontend `name` in this transaction. All frontends see the same rows."""
         self.core.check_open()
         if self._session is None:
-            self.use(self._instance.session())
+            session = self._instance.session()
+            self._ended = session.ended_transaction()
+            self.use(session)
         assert self._session is not None
         return self._session.frontend(name)
 

@@ -36,6 +36,7 @@ class Watched(Protocol):
     login: tuple[str, AnyRole]
     settings: dict[str, str]
     is_failed: bool
+    has_ended: bool
     within: Cancellation | None
     advisory_holder: AdvisoryHolder
 

@@ -45,7 +45,7 @@ def advisory_pids(engine: QueryEngine) -> dict[int, int]:
 def _session(backend: Backend) -> SessionReport | None:
     """None: it has no client, does nothing and holds nothing, and may only be waiting for the garbage collector."""
     sessions, running, last = backend.sessions, backend.statement, backend.last
-    is_inside = any(session.in_transaction for session in sessions)
+    is_inside = any(session.in_transaction and not session.has_ended for session in sessions)
     if not sessions or not (backend.is_connected or running or is_inside or sessions[0].advisory_holder.holds_any):
         return None
     session, state = sessions[0], "active" if running else "idle in transaction" if is_inside else "idle"

@@ -263,6 +263,7 @@ class Collection:
         """A change stream, as in PyMongo: the changes that are committed from now on, or after a token."""
         refuse_collation("watch", collation)
         core = self._runner.session(None)
+        core.require_open()
         table = find(core, core.catalog, self.name)
         return ChangeStream(core, self.name, None if table is None else table.id, pipeline, full_document,
                             full_document_before_change, resume_after or start_after, start_at_operation_time,

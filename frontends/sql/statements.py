@@ -29,7 +29,6 @@ from phantomdb.plugin.errors import (
     FeatureNotSupported,
     NoActiveTransaction,
     SyntaxFailure,
-    TransactionAborted,
     UndefinedObject,
 )
 from phantomdb.plugin.fast import Control, FastChange, FastRead, FastStatement, RangeQuery
@@ -180,7 +179,7 @@ class Statements:
 
     def _require_usable(self, statement: Statement) -> None:
         if self.session.is_failed and _control(statement) not in ("end", "rollback to"):
-            raise TransactionAborted
+            self.session.refuse()
 
     # ---------------------------------------------------------------- running
 

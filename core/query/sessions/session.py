@@ -9,8 +9,8 @@ executors.
 """
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, suppress
 from functools import cache, partial
 from importlib import import_module
 from types import ModuleType
@@ -29,7 +29,6 @@ from phantomdb.core.errors.statements import (
     QueryError,
     ReadOnlyTransaction,
     StatementTooComplex,
-    TransactionAborted,
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import WRITES, facts
@@ -113,6 +112,7 @@ class Session(SessionState):
 
     def another(self) -> Session:
         """A new session with the same role, settings and search path."""
+        self.require_open()
         session = type(self)(self._database, self.name)
         session.take_identity(self)
         return session
@@ -196,7 +196,9 @@ class Session(SessionState):
     # ---------------------------------------------------------------- transactions
 
     def begin(self, isolation: Isolation | None = None, *, read_only: bool | None = None) -> None:
+        """Begins a transaction, by default at the session's level. InvalidTransactionState: one is open."""
         if self._transaction is not None:
+            self.require_open()
             raise InvalidTransactionState("there is already a transaction in progress")
         if self.commits is not None:
             self.commits.begin()
@@ -233,7 +235,7 @@ class Session(SessionState):
                 self._drop_temporary(self.all_rows)
 
     def leave(self) -> list[BuildIndex]:
-        """Ends this session after its joined transaction has ended. Returns the indexes to build() after a commit."""
+        """Called after the joined transaction has ended. Returns the indexes to build() after a commit."""
         later, rows = list(self._later), self.all_rows
         self._end()
         if self._private and rows is not None:
@@ -246,6 +248,7 @@ class Session(SessionState):
         open."""
         transaction, rows = self._require()
         if not self._owns_transaction:
+            self.require_open()
             raise InvalidTransactionState("this transaction is committed by the program that opened it")
         if self.is_failed:
             self.rollback()
@@ -277,6 +280,7 @@ class Session(SessionState):
         """Undoes everything since begin(); without a transaction it does nothing."""
         if self._transaction is not None:
             if not self._owns_transaction:
+                self.require_open()
                 raise InvalidTransactionState("this transaction is rolled back by the program that opened it")
             self._transaction.rollback()
             self._end()
@@ -285,13 +289,14 @@ class Session(SessionState):
         self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
 
     def savepoint(self, name: str) -> None:
+        """Sets a savepoint in the open transaction, for rollback_to() and release()."""
         self._savepoints.append(self.mark(name))
 
     def mark(self, name: str = "") -> Savepoint:
         """For return_to(). Without a name it belongs to the program, and no statement can release it."""
         transaction, rows = self._require()
         if self.is_failed:
-            raise TransactionAborted
+            self.refuse()
         settings = None if self._settings_before is None else (self._state(), self._settings_after)
         return Savepoint(name, len(self._savepoints) + bool(name), transaction.core.mark(), transaction.mark_locks(),
                          rows.catalog, settings, dict(self.cursors), rows.constraint_modes)
@@ -327,17 +332,6 @@ class Session(SessionState):
         raise InvalidSavepoint(f'savepoint "{name}" does not exist')
 
     # ---------------------------------------------------------------- statements
-
-    @contextmanager
-    def failing(self) -> Iterator[None]:
-        """Wraps the work before a statement runs, so that an error in it fails the open transaction as well."""
-        if self.is_failed:
-            raise TransactionAborted
-        try:
-            yield
-        except BaseException:
-            self.is_failed = self._transaction is not None and self._owns_transaction
-            raise
 
     def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True, uses_rows: bool = True) -> T:
         """Calls `function` with the rows of the open transaction, or of a new one that is then committed. `uses_rows`
@@ -383,7 +377,7 @@ class Session(SessionState):
     def _run_inside(self, function: Callable[[RowTransaction], T], writes: bool, uses_rows: bool) -> T:
         transaction, rows = self._require()
         if self.is_failed:
-            raise TransactionAborted
+            self.refuse()
         if writes and self.is_read_only:
             raise ReadOnlyTransaction
         self.renew(rows)

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Literal, Protocol
+from typing import TYPE_CHECKING, Literal, NoReturn, Protocol
 
 from msgspec import Struct
 
@@ -12,8 +12,13 @@ from phantomdb.core.activity.advisory_locks import AdvisoryHolder
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.context import Configuration, StatementContext
-from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidParameterValue, InvalidTransactionState
+from phantomdb.core.errors import PhantomError, RetryableConflict, TransactionClosed
+from phantomdb.core.errors.statements import (
+    InsufficientPrivilege,
+    InvalidParameterValue,
+    InvalidTransactionState,
+    TransactionAborted,
+)
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role
 from phantomdb.core.storage.transactions import LOCK_TIMEOUT_S, Isolation, KeyTransaction
 from phantomdb.core.tables.temporary import TemporaryObjects
@@ -71,6 +76,18 @@ class SessionSettings(Struct, frozen=True):
     channels: frozenset[str]
 
 
+class EndedTransaction:
+    """Stands in for the transactions of all sessions that have ended. Their own would keep the memory of its writes
+    until the garbage collector finds the session."""
+
+    def __init__(self, engine: QueryEngine) -> None:
+        self.transaction = KeyTransaction(engine.store, None, "snapshot")
+        try:
+            self.rows = engine.tables.rows(self.transaction)
+        finally:
+            self.transaction.rollback()
+
+
 def require(role: AnyRole, least: Role, what: str) -> None:
     """Raises InsufficientPrivilege if `role` is below `least`, the role needed to do `what`."""
     if isinstance(role, str):
@@ -90,6 +107,8 @@ def _user_named(name: str) -> tuple[str, AnyRole]:
 
 class SessionState(SessionFields):
     """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
+
+    has_ended = False                                        # with the transaction that it was made for
 
     def __init__(self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
                  ) -> None:
@@ -362,6 +381,37 @@ class SessionState(SessionFields):
             self._locks_inside.add(key)
             self._is_behind_lock |= transaction.snapshot_timestamp < self.engine.store.now()
 
+    def ended_transaction(self) -> EndedTransaction:
+        """For end_for_good(), which must also work when the database is closed."""
+        return self.engine.shared(EndedTransaction, self.engine)
+
+    def end_for_good(self, ended: EndedTransaction) -> None:
+        """From now on each call of a frontend raises TransactionClosed. The session stays in a failed transaction, so
+        the fast paths decline without a test of their own."""
+        self._transaction, self.all_rows, self._owns_transaction = ended.transaction, ended.rows, False
+        self.is_failed = self.has_ended = True
+
+    def require_open(self) -> None:
+        """Raises TransactionClosed if the session was made for a transaction that has ended."""
+        if self.has_ended:
+            raise TransactionClosed
+
+    def refuse(self) -> NoReturn:
+        """Raises the error for a statement in a session that `is_failed`."""
+        self.require_open()
+        raise TransactionAborted
+
+    @contextmanager
+    def failing(self) -> Iterator[None]:
+        """Wraps the work before a statement runs, so that an error in it fails the open transaction as well."""
+        if self.is_failed:
+            self.refuse()
+        try:
+            yield
+        except BaseException:
+            self.is_failed = self._transaction is not None and self._owns_transaction
+            raise
+
     def _require(self) -> tuple[KeyTransaction, RowTransaction]:
         if self._transaction is None or self.all_rows is None:
             raise InvalidTransactionState("there is no transaction in progress")
@@ -375,6 +425,8 @@ class SessionState(SessionFields):
         if self.all_rows is not None:
             if self.cancellation is None and self.all_rows.transaction.is_open:          # no statement is running
                 self.renew(self.all_rows)
+            elif self.has_ended:
+                raise TransactionClosed
             return self.all_rows.catalog
         return self._temporary.seen_with(self.permanent_catalog())
 

@@ -17,7 +17,6 @@ from phantomdb.frontends.document.storage.names import create, find, table_in
 from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin.access import Role
-from phantomdb.plugin.errors import TransactionAborted
 from phantomdb.plugin.fast import STALE
 
 if TYPE_CHECKING:
@@ -80,7 +79,7 @@ class CollectionRunner:
                 snapshot = core.probe()
                 rows = core.rows_of(snapshot)
             elif core.is_failed:
-                raise TransactionAborted
+                core.refuse()
             table = table_in(core, rows, self.name)
             if table is None:
                 return Reading(None, snapshot)
@@ -96,7 +95,7 @@ class CollectionRunner:
         core = self.session(transaction)
         if core.all_rows is not None:
             if core.is_failed:
-                raise TransactionAborted
+                core.refuse()
             yield core.guard(core.all_rows)
             return
         snapshot = core.probe()

@@ -20,7 +20,6 @@ from phantomdb.plugin.errors import (
     ActiveTransaction,
     FeatureNotSupported,
     NoActiveTransaction,
-    TransactionAborted,
     UndefinedColumn,
     UndefinedObject,
     WrongObjectType,
@@ -48,7 +47,7 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Re
     if handler is None:
         raise FeatureNotSupported(f"{statement.word} is not supported", position=0)
     if sql.session.is_failed and node.get("kind") not in _ENDINGS:
-        raise TransactionAborted
+        sql.session.refuse()
     return handler(sql, statement, node, parameters)
 
 
