@@ -164,6 +164,7 @@ class Catalog:
         return item if isinstance(item, RoleDefinition) else None
 
     def find_table(self, database: str, schema: str, name: str) -> Table | None:
+        """The table or collection of this name. None: there is none, or it is a view, a partition or a sequence."""
         of_database = self.database(database)
         of_schema = of_database and self.schema(of_database.id, schema)
         relation = of_schema and self.find((of_schema.id,), name)

@@ -7,11 +7,16 @@ A frontend is a class with a `name` and the interfaces it offers: `session` for 
 """
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import cache
 from importlib import import_module
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import FeatureNotSupported
+
+if TYPE_CHECKING:
+    from importlib.metadata import EntryPoint
 
 GROUP = "phantomdb.frontends"
 
@@ -22,9 +27,20 @@ def installed() -> list[str]:
     return sorted({entry.name for entry in metadata.entry_points(group=GROUP)})
 
 
+@contextmanager
+def loading(entry: EntryPoint) -> Iterator[None]:
+    """Turns any error of another package's code into FeatureNotSupported, which names that package."""
+    try:
+        yield
+    except Exception as error:
+        package = entry.value if entry.dist is None else entry.dist.name
+        raise FeatureNotSupported(f'the plug-in "{entry.name}" of the package {package} cannot be loaded '
+                                  f"({type(error).__name__}: {error}); repair or uninstall that package") from error
+
+
 @cache
 def frontend(name: str) -> Any:
-    """A Frontend (interfaces.py). FeatureNotSupported: none of this name is installed."""
+    """A Frontend (interfaces.py). FeatureNotSupported: none of this name is installed, or it is broken."""
     # Our own frontends are found by module name, because reading the entry points of all packages takes longer than
     # loading one. The import is dynamic because core is a lower layer and may not import them.
     package = f"phantomdb.frontends.{name}"
@@ -37,7 +53,8 @@ def frontend(name: str) -> Any:
         return getattr(module, f"{name.capitalize()}Frontend")()
     from importlib import metadata
     for entry in metadata.entry_points(group=GROUP, name=name):
-        return entry.load()()
+        with loading(entry):
+            return entry.load()()
     raise FeatureNotSupported(f'no frontend "{name}" is installed') from None
 
 

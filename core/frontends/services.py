@@ -12,6 +12,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Literal, Protocol, overload
 
 from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.frontends import loading
 
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
@@ -77,7 +78,8 @@ def _find(name: str) -> Any:
         return getattr(import_module(module), attribute)
     from importlib import metadata  # it takes as long to load as a frontend
     for entry in metadata.entry_points(group=GROUP, name=name):
-        return entry.load()
+        with loading(entry):
+            return entry.load()
     raise FeatureNotSupported(f'no installed frontend provides "{name}"')
 
 

@@ -397,6 +397,7 @@ class Builder:
 
     def compare(self, operator: str, left: plan.Expression, right: plan.Expression, position: int | None = None
                 ) -> plan.Call:
+        """`left operator right`, for one of COMPARISONS, with both sides converted to a common type."""
         return self.call(operator, [left, right], position)
 
     def case(self, branches: Sequence[tuple[plan.Expression, plan.Expression]], default: plan.Expression | None,

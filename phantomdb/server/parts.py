@@ -7,6 +7,7 @@ routes for anything but a plain request and answer, such as WebSockets and files
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 import socket
 import ssl
@@ -39,6 +40,8 @@ from phantomdb.server.service import Service
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.server.cluster.database_host import DatabaseHost
+
+log = logging.getLogger("phantomdb.server")
 
 
 @runtime_checkable
@@ -84,15 +87,28 @@ def application(database: Database, options: ServerOptions | None = None,
             if admission is None:
                 service.admission.close()
 
-    parts = [*PARTS, *(part for name in installed() if isinstance(part := frontend(name), RouteProvider))]
     app = Starlette(
-        routes=[*routes(with_description(OPERATIONS)), *(route for part in parts for route in part.routes(service))],
+        routes=[*routes(with_description(OPERATIONS)), *(route for part in PARTS for route in part.routes(service)),
+                *_routes_of_frontends(service)],
         middleware=[*_cross_origin(service.options), Middleware(Guard, service=service),
                     *([] if host is None else [Middleware(Relay, host=host)])], lifespan=lifespan,
         exception_handlers={PhantomError: _refused, HTTPException: _not_routed, ClientDisconnect: _left,
                             Exception: _broken})
     app.state.service, app.state.backups = service, backups
     return app
+
+
+def _routes_of_frontends(service: Service) -> list[BaseRoute]:
+    """A broken plug-in is left out with a warning: its package may have nothing to do with this server."""
+    found: list[BaseRoute] = []
+    for name in installed():
+        try:
+            if isinstance(part := frontend(name), RouteProvider):
+                found += list(part.routes(service))
+        except Exception as error:  # noqa: BLE001  (another package's code)
+            reason = error if isinstance(error, PhantomError) else f"{type(error).__name__}: {error}"
+            log.warning('the server runs without the routes of the frontend "%s": %s', name, reason)
+    return found
 
 
 def _cross_origin(options: ServerOptions) -> list[Middleware]:

@@ -24,6 +24,7 @@ from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
     InvalidSavepoint,
     InvalidTransactionState,
     QueryError,
@@ -100,7 +101,9 @@ class Session(SessionState):
         language = self._frontends.get(name)
         if language is None:
             from phantomdb.core.frontends import frontend
-            language = self._frontends[name] = frontend(name).session(self)
+            if (start := getattr(frontend(name), "session", None)) is None:
+                raise FeatureNotSupported(f'the frontend "{name}" has no interface for programs: it lacks session()')
+            language = self._frontends[name] = start(self)
         return language
 
     def interpreter(self) -> Interpreter:
