@@ -37,7 +37,8 @@ OTHERS_TABLE = table(["class", "`code`", "`retry`", "meaning"], [
 STATEMENTS_TABLE = table(["`sqlstate`", "class", "`code`"], [
     [error.sqlstate, name(error, errors.QueryError), f"`{error.code}`"] for error in STATEMENTS])
 DOCUMENTS_TABLE = table(["`code`", "class", "`phantom_code`"], [
-    [str(error.number), name(error, errors.DocumentError), f"`{error.phantom_code}`"] for error in DOCUMENTS])
+    ["varies" if error is errors.ExpressionError else str(error.number), name(error, errors.DocumentError),
+     f"`{error.phantom_code}`"] for error in DOCUMENTS])
 HTTP_TABLE = table(["status", "`code`", "meaning"], [
     [str(error.status), f"`{error.code}`", error.advice] for error in HTTP])
 
@@ -45,9 +46,9 @@ PAGE = f"""# Errors
 
 Made by `python docs/make_errors.py`; `tests/docs/test_docs.py` fails when it is out of date.
 
-All classes are in `phantomdb.errors`, and derive from `PhantomError`. `code` is stable across releases, so test and log
-that, not the message. `retry` says whether the same call may succeed when it is repeated. A name in brackets is the
-class that also catches the error.
+All classes are in `phantomdb.errors`, and all but [a few](#other-classes) derive from `PhantomError`. They can be
+pickled and copied. `code` is stable across releases, so test and log that, not the message. `retry` says whether the
+same call may succeed when it is repeated. A name in brackets is the class that also catches the error.
 
 ```python
 import phantomdb
@@ -60,8 +61,8 @@ with phantomdb.open(":memory:") as db:
         assert (error.code, error.sqlstate, error.position) == ("undefined_table", "42P01", 15)
 ```
 
-An argument of the wrong type is Python's `TypeError`. [`phantomdb.dbapi`](sql.md#db-api) raises the classes of PEP 249.
-GraphQL reports errors in its response, with these codes and [some of its own](graphql.md#limits).
+[`phantomdb.dbapi`](sql.md#db-api) raises the classes of PEP 249. GraphQL reports errors in its response, with these
+codes and [some of its own](graphql.md#limits), such as `GRAPHQL_VALIDATION_FAILED`.
 
 ## The store and connections
 
@@ -80,10 +81,25 @@ These derive from `QueryError`. `sqlstate` is PostgreSQL's. `position` counts th
 ## Documents
 
 These derive from `DocumentError` and from PyMongo's `OperationFailure`, so either catches them. As PyMongo's programs
-expect, `code` is MongoDB's number; the stable code is `phantom_code`. PyMongo's `BulkWriteError` and `InvalidOperation`
-and BSON's `InvalidDocument` are raised as they are.
+expect, `code` is MongoDB's number; the stable code is `phantom_code`. An `ExpressionError` has
+MongoDB's number for its case, such as 40324 for an unknown stage.
 
 {DOCUMENTS_TABLE}
+
+## Other classes
+
+| class | of | when |
+|---|---|---|
+| `BulkWriteError` | PyMongo | a write of `insert_many` or `bulk_write` has failed |
+| `InvalidName` | PyMongo | the name of a collection is empty or has a `$` |
+| `InvalidOperation` | PyMongo | `bulk_write` has no requests, or an option is set on a cursor that has run |
+| `InvalidDocument` | BSON | a document cannot hold a value or name |
+| `NotSendable` | `TypeError` | by `connect`: a value is of a type that neither SQL nor documents have |
+| `FileGuess` | `UserWarning` | `load` has guessed how to read a file |
+
+Python's own classes report mistakes in a call: `TypeError` an argument of the wrong type; as in PyMongo, `ValueError`
+an update without operators and `OverflowError` an integer beyond 64 bits in a document; by `connect`,
+`UnicodeEncodeError` a text with a lone surrogate.
 
 ## HTTP
 

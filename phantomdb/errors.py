@@ -1,7 +1,7 @@
 """Every error that a program can meet: of the store, of statements, of documents and of connections.
 
-Each is a PhantomError with a stable `code`; docs/errors.md lists them. The classes are defined in the layers that raise
-them. Those that need PyMongo or the client are loaded when they are first asked for.
+Nearly each is a PhantomError with a stable `code`; docs/errors.md lists them. The classes are defined in the layers
+that raise them. Those that need PyMongo or the client are loaded when they are first asked for.
 """
 from __future__ import annotations
 
@@ -23,9 +23,16 @@ from phantomdb.protocol.errors import Unauthorized as Unauthorized
 
 _DOCUMENTS = "phantomdb.frontends.document.errors"
 _ELSEWHERE = {"EmbeddedOnly": "phantomdb.client.upkeep", "FileGuess": "phantomdb.core.files.importing",
-              "RequestError": "phantomdb.frontends.graphql.errors", "WrongServerKey": "phantomdb.protocol.curve"}
+              "RequestError": "phantomdb.frontends.graphql.errors", "WrongServerKey": "phantomdb.protocol.curve",
+              **dict.fromkeys(("BulkWriteError", "InvalidName", "InvalidOperation"), "pymongo.errors"),
+              "InvalidDocument": "bson.errors"}
 
 if TYPE_CHECKING:
+    from bson.errors import InvalidDocument as InvalidDocument
+    from pymongo.errors import BulkWriteError as BulkWriteError
+    from pymongo.errors import InvalidName as InvalidName
+    from pymongo.errors import InvalidOperation as InvalidOperation
+
     from phantomdb.client.upkeep import EmbeddedOnly as EmbeddedOnly
     from phantomdb.core.files.importing import FileGuess as FileGuess
     from phantomdb.frontends.document.errors import *
@@ -36,6 +43,8 @@ else:                                    # a type checker that saw __getattr__ w
         return isinstance(value, type) and issubclass(value, Exception)
 
     def __getattr__(name):
+        if name == "__all__":            # `import *` asks for it, and so loads all of them
+            return __dir__()
         if name[:1].isupper() and _is_error(error := vars(import_module(_ELSEWHERE.get(name, _DOCUMENTS))).get(name)):
             return error
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -2,12 +2,15 @@
 from __future__ import annotations
 
 import ast
+import copy
+import pickle  # noqa: TID251  (as multiprocessing does)
 import subprocess
 import sys
 from importlib import import_module
 from pathlib import Path
 
 import pytest
+from graphql import GraphQLError
 
 import phantomdb
 from phantomdb import errors
@@ -64,3 +67,47 @@ def test_errors_of_sql_and_connections_load_neither_pymongo_nor_the_client() -> 
     program = "import sys; from phantomdb.errors import ConnectionLost, UniqueViolation; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
     assert "phantomdb.errors" in loaded and not {"pymongo", "phantomdb.client"} & set(loaded)
+
+
+def example_of(kind: type[errors.PhantomError]) -> errors.PhantomError:
+    if kind is errors.ExpressionError:
+        return kind(40324, "what happened")
+    if kind is errors.RequestError:
+        return kind([GraphQLError("what happened")], "BAD_USER_INPUT")
+    if issubclass(kind, errors.QueryError):
+        return kind("what happened", position=3, table="item")
+    if kind.__init__ is errors.PhantomError.__init__:
+        return kind("what happened", path="a.log", offset=5, errno=2)
+    return kind("what happened")
+
+
+def pickled(error: Exception) -> Exception:
+    return pickle.loads(pickle.dumps(error))  # noqa: S301
+
+
+@pytest.mark.parametrize("copied", [copy.copy, copy.deepcopy, pickled])
+def test_a_copy_of_each_error_has_its_message_and_attributes(copied) -> None:
+    for kind in defined_errors():
+        error = example_of(kind)
+        error.add_note("a note")
+        one, other = ((type(each), str(each), each.args, each.code, each.errno, vars(each))
+                      for each in (error, copied(error)))
+        assert one == other
+
+
+def test_a_star_imports_each_error_and_nothing_else() -> None:
+    names: dict[str, object] = {}
+    exec("from phantomdb.errors import *", names)
+    del names["__builtins__"]
+    assert {error.__name__ for error in defined_errors()} <= set(names)
+    assert all(issubclass(value, Exception) for value in names.values())
+
+
+def test_the_errors_of_pymongo_are_there_too() -> None:
+    with phantomdb.open(":memory:") as db:
+        for kind, call in [(errors.InvalidName, lambda: db["a$b"]),
+                           (errors.InvalidDocument, lambda: db["c"].insert_one({"a": object()})),
+                           (errors.BulkWriteError, lambda: db["c"].insert_many([{"_id": 1}, {"_id": 1}])),
+                           (errors.InvalidOperation, lambda: db["c"].bulk_write([]))]:
+            with pytest.raises(kind):
+                call()

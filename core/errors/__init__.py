@@ -29,6 +29,20 @@ class PhantomError(Exception):
         super().__init__("; ".join(parts))
         self.path, self.offset, self.errno = path, offset, errno     # after OSError.__init__, which resets errno
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy does not pass through __init__, whose parameters differ by class. OSError keeps `errno` outside of the
+        instance's dictionary."""
+        return _blank, (type(self), self.args), {**vars(self), "errno": getattr(self, "errno", None)}
+
+
+def _blank(kind: type[PhantomError], arguments: tuple[object, ...]) -> PhantomError:
+    base: Any = kind
+    while base.__module__ != "builtins":                     # kind.__new__ may be that of another base, which refuses
+        base = base.__base__
+    error: PhantomError = base.__new__(kind)
+    error.args = arguments
+    return error
+
 
 class OutOfMemory(PhantomError, MemoryError):
     code, advice = "out_of_memory", "not enough memory"
@@ -147,7 +161,7 @@ class NodeFolder(StorageError):
 
 
 class FileMissing(StorageError):
-    code, advice = "file_missing", "a file that belongs to the database is not there"
+    code, advice = "file_missing", "a file is not there"
 
 
 class FileAlreadyExists(StorageError):

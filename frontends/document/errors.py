@@ -27,10 +27,6 @@ class DocumentError(PhantomError, _pymongo.OperationFailure):
             "ok": 0.0, "errmsg": text, "code": self.number, "codeName": self.code_name})
         self.path = self.offset = self.errno = None
 
-    def __reduce__(self) -> tuple[Any, ...]:
-        details = self.details or {}
-        return type(self), (details.get("errmsg"), details), self.__dict__
-
     @property
     def code(self) -> int:                                  # type: ignore[override]
         """MongoDB's number."""
