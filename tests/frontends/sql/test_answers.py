@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+import phantomdb
 from phantomdb.core.errors.statements import NumericTooWide, NumericValueOutOfRange, SyntaxFailure
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
@@ -175,6 +176,25 @@ def test_functions_yield_rows_in_the_select_list(sql: SqlSession) -> None:
 def test_a_window_works_without_from(sql: SqlSession) -> None:
     assert sql.execute("SELECT k, (SELECT sum((SELECT k + 1)) OVER () WHERE k >= 2) FROM (VALUES (1), (2)) v(k) "
                        "ORDER BY k").fetchall() == [(1, None), (2, 3)]
+
+
+@pytest.mark.parametrize("other", [
+    "round(n, 1)", "trunc(n, 0)", "round(n, -1)", "sum(round(n, 1)) OVER ()", "(SELECT sum(round(n, 1)) FROM price)",
+    "(SELECT max(round(n, 1)) FROM price)", "round(n, 1) * 2", "round(n, 1) + round(n, 2)", "-round(n, 1)",
+    "id::numeric(38, 1)", "sum(id::bigint) OVER ()", "sum(id::numeric(8, 1) * 2) OVER ()"])
+def test_a_numeric_with_few_places_takes_none_from_others(other: str) -> None:
+    texts = [f"SELECT {value} FROM price ORDER BY id" for value in (
+        "coalesce(n, {0})", "CASE WHEN id = 1 THEN n ELSE {0} END", "least(n, {0})", "n + {0}", "n = {0}", "n < {0}",
+        "n IN (0, {0})", "ARRAY[n, {0}]", "n / 4 - {0}", "n * {0}")]
+    texts += [f"SELECT n FROM price {operator} SELECT {{0}} FROM price ORDER BY 1" for operator in ("UNION", "EXCEPT")]
+    answers = []
+    with phantomdb.open(":memory:") as db, db.session() as session:
+        db.sql("CREATE TABLE price (id integer, n numeric); INSERT INTO price VALUES (1, 1.255), (2, 1.5), (3, 17.04)")
+        for executor in ("row", "vector"):
+            session.sql(f"SET phantomdb.executor = '{executor}'")
+            answers.append({text: session.sql(text.format(other)).fetchall() for text in texts})
+    for text in texts:
+        assert answers[0][text] == answers[1][text], text
 
 
 def test_numerics_of_other_scales_meet(sql: SqlSession) -> None:

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
-from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX
+from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.functions.forms import once
 from phantomdb.core.functions.registry import Resolved, Volatility
 from phantomdb.core.plans.evaluate import MAX_CHAIN, compile_expression
@@ -44,7 +44,7 @@ from phantomdb.core.plans.rewrite import along, chain, walk
 from phantomdb.core.query.planning.digits import SHOWING, is_free, rounded_digits
 from phantomdb.core.query.vector.functions import asks_context
 from phantomdb.core.query.vector.lowering.literals import literal, parameter_type_name, parameter_value
-from phantomdb.core.query.vector.lowering.scales import native_product, require_exact
+from phantomdb.core.query.vector.lowering.scales import narrowed, native_product, require_exact
 from phantomdb.core.values import ANY, DOUBLE, JSON, NUMERIC, TEXT, Kind, Type, Value, decimal
 from phantomdb.core.values.order_bytes import order_bytes
 
@@ -55,7 +55,7 @@ _SYMBOLS = {**{symbol: symbol for symbol in ("=", "<>", "<", "<=", ">", ">=")},
             "is distinct from": "IS DISTINCT FROM", "is not distinct from": "IS NOT DISTINCT FROM"}
 _MEMBERSHIP = {"= any": "IN", "<> all": "NOT IN"}
 _SHARING = frozenset({"&&", "<@", "@>"})
-_UNITING = frozenset({"coalesce", "greatest", "least", "array", *_MEMBERSHIP})      # their arguments get one type
+_UNITING = frozenset({"coalesce", "greatest", "least", "array"})                    # their arguments get one type
 _LOOKED_UP = frozenset({Kind.INT, Kind.FLOAT, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME, Kind.TIMESTAMP,
                         Kind.TIMESTAMPTZ, Kind.UUID, Kind.JSON, Kind.ANY})
 _INVERSE = {"=": "<>", "<>": "=", "<": ">=", "<=": ">", ">": "<=", ">=": "<"}
@@ -176,11 +176,10 @@ class ExpressionPrinter(Struct):
                 return self.environment.functions.cast(self.print(expression.argument), source, expression.type,
                                                        expression.is_explicit)
             case Case():
-                if expression.type == NUMERIC:
-                    self.require_exact(*[value for _, value in expression.branches], expression.default)
-                branches = " ".join(f"WHEN {self.print(condition)} THEN {self.print(value)}"
-                                    for condition, value in expression.branches)
-                return f"(CASE {branches} ELSE {self.print(expression.default)} END)"
+                *values, default = self.united([*(value for _, value in expression.branches), expression.default])
+                branches = " ".join(f"WHEN {self.print(condition)} THEN {value}"
+                                    for (condition, _), value in zip(expression.branches, values, strict=True))
+                return f"(CASE {branches} ELSE {default} END)"
             case Field():                # a field that no scan reads; see planning/optimizer/fields.py
                 return self.print(_steps(expression))
             case Subquery():
@@ -227,7 +226,7 @@ class ExpressionPrinter(Struct):
             return f"({self.print(call.arguments[0])} * {self.print(call.arguments[1])})"
         if _is_floats(call):
             return self.float_arithmetic(call)
-        if call.name in _UNITING and any(argument.type == NUMERIC for argument in call.arguments):
+        if call.name in _MEMBERSHIP and any(argument.type == NUMERIC for argument in call.arguments):
             self.require_exact(*call.arguments)
         if call.name in _SYMBOLS and any(_has_sort_key(argument.type) for argument in call.arguments):
             return self.compare_keys(_SYMBOLS[call.name], *call.arguments)
@@ -237,10 +236,14 @@ class ExpressionPrinter(Struct):
             return text
         if call.type.kind in SHOWING and any(is_free(argument.type) for argument in call.arguments):
             call = replace(call, arguments=tuple(map(self.declared, call.arguments)))
-        text = self.environment.functions.call(overload_of(call), [self.print(argument) for argument in call.arguments],
-                                               self.long_lists(call))
-        digits = rounded_digits(call, self.definitions)
-        return text if digits is None else f"CAST({text} AS DECIMAL({DECIMAL_DIGITS_MAX},{digits}))"
+        arguments = self.united(call.arguments) if call.name in _UNITING else [*map(self.print, call.arguments)]
+        return self.rounded(call, self.environment.functions.call(overload_of(call), arguments, self.long_lists(call)))
+
+    def rounded(self, value: Expression, text: str) -> str:
+        """Gives round(x, 2) and its sums that scale, and as many digits before the point as other numerics have."""
+        digits = rounded_digits(value, self.definitions)
+        return text if digits is None else (
+            f"CAST({text} AS DECIMAL({DECIMAL_DIGITS_MAX - FREE_SCALE + digits},{digits}))")
 
     def declared(self, value: Expression) -> Expression:
         """round(x, 2) as a numeric of that scale, whose text keeps the zeros at its end; any other value as it is."""
@@ -254,6 +257,19 @@ class ExpressionPrinter(Struct):
             if argument.type.element is not None and (items := self.many_items(argument)) is not None:
                 lists[position] = items
         return lists
+
+    def united(self, parts: Sequence[Expression]) -> Texts:
+        """The texts of values that DuckDB converts to a common type. May raise NumericTooWide."""
+        texts = [self.print(part) for part in parts]
+        if not any(part.type == NUMERIC for part in parts):
+            return texts
+        return [text if type_ is None else f"CAST({text} AS {type_})"
+                for text, type_ in zip(texts, self.narrowed(parts), strict=True)]
+
+    def narrowed(self, parts: Sequence[Expression]) -> Sequence[str | None]:
+        """As scales.narrowed(). May raise NumericTooWide."""
+        self.require_exact(*parts)
+        return narrowed(parts, self.definitions, self.environment.parameters)
 
     def require_exact(self, *parts: Expression) -> None:
         """Checks numerics that DuckDB converts to a common type. May raise NumericTooWide."""
@@ -443,10 +459,10 @@ class ExpressionPrinter(Struct):
         if call.name == "percentile_cont":                   # DuckDB computes with what it orders
             keys = tuple([SortKey(value, key.is_descending, key.nulls_first)
                           for key, value in zip(keys, call.arguments[1:], strict=True)])
-        return self.environment.functions.aggregate(
+        return self.rounded(call, self.environment.functions.aggregate(
             overload_of(call), arguments, is_distinct=call.is_distinct,
             order_by=f"ORDER BY {self.order(keys)}" if keys else "",
-            tail=" ".join([*tail, over] if over else tail), ignore_nulls=ignore_nulls)
+            tail=" ".join([*tail, over] if over else tail), ignore_nulls=ignore_nulls))
 
     def window(self, call: WindowCall, volatile: Texts) -> str:
         parts = []

@@ -373,11 +373,13 @@ class _Printer(Struct, dict=True):
 
     def set_operation(self, node: SetOperation) -> str:
         names = [f"c{column.id}" for column in node.columns]
-        for column, *parts in zip(node.columns, node.left_columns, node.right_columns, strict=True):
-            if column.type == NUMERIC:
-                self.expressions.require_exact(*parts)
         sides = [self.select(side, [(column.id, name) for column, name in zip(columns, names, strict=True)])
                  for side, columns in ((node.left, node.left_columns), (node.right, node.right_columns))]
+        for name, column, *parts in zip(names, node.columns, node.left_columns, node.right_columns, strict=True):
+            if column.type == NUMERIC:
+                sides = [side if type_ is None else
+                         f"SELECT * REPLACE (CAST({name} AS {type_}) AS {name}) FROM ({side})"
+                         for side, type_ in zip(sides, self.expressions.narrowed(parts), strict=True)]
         if has_documents(node.columns) and not (node.is_all and node.kind is SetKind.UNION):
             return self.set_of_documents(node, *sides)
         return f"({sides[0]}) {node.kind.upper()}{' ALL' if node.is_all else ''} ({sides[1]})"

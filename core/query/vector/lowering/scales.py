@@ -80,6 +80,28 @@ def native_product(call: Call, definitions: Mapping[int, Expression], parameters
     return total if total <= NATIVE_SCALE_MAX else None
 
 
+def narrowed(parts: Sequence[Expression], definitions: Mapping[int, Expression], parameters: Sequence[Any]
+             ) -> list[str | None]:
+    """For numerics that get one type: the type to which each must be cast first, if any. Where their digits do not fit
+    into one type, DuckDB would keep those before the point and round off the others."""
+    scales = [scale_of(part, definitions, parameters) for part in parts]
+    whole = max(1, DECIMAL_DIGITS_MAX - max(FREE_SCALE if scale is None else scale for scale in scales))
+    return [None if scale is None or scale + whole >= DECIMAL_DIGITS_MAX or _is_narrow(part, whole, definitions)
+            else f"DECIMAL({whole + scale},{scale})" for part, scale in zip(parts, scales, strict=True)]
+
+
+def _is_narrow(part: Expression, whole: int, definitions: Mapping[int, Expression]) -> bool:
+    """Whether DuckDB's type of it has at most `whole` digits before the point, as far as that is known."""
+    if part.type.precision is not None:
+        return part.type.precision - (part.type.scale or 0) <= whole
+    match part:
+        case Column() if part.id in definitions:
+            return _is_narrow(definitions[part.id], whole, definitions)
+        case Cast():
+            return _is_narrow(part.argument, whole, definitions)
+    return isinstance(part, Literal | Parameter) or part.type.kind is not Kind.DECIMAL
+
+
 def require_exact(constants: Sequence[Value], others: Iterable[Type]) -> None:
     """NumericTooWide: DuckDB would round the constants when it converts them and `others` to a common type."""
     sizes = [digits_of(number) for value in constants for number in (value if isinstance(value, list) else (value,))
