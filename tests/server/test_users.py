@@ -27,7 +27,7 @@ from phantomdb.core.roles import Role
 from phantomdb.server import ServerOptions, keys, watched_files
 from phantomdb.server.callers import tokens_of
 from phantomdb.server.parts import OPERATIONS
-from phantomdb.server.users import allowances, key_set, user
+from phantomdb.server.users import allowances, key_set, tokens, user
 from tests.support.server.served import Client, served
 from tests.support.server.tokens import JWK, NOTES, SECRET, bearer, key_file, token
 from tests.support.waiting import PATIENCE_S, until
@@ -251,7 +251,8 @@ def test_sockets_and_streams_end_when_the_token_does(serve: Serve, monkeypatch: 
             ) as stream:
         events = (json.loads(line[5:]) for line in stream.iter_lines() if line.startswith("data: "))
         assert heard(socket) == heard(other) and subscribe(socket) == next(events) == {"data": notes(1)}
-        monkeypatch.setattr(user, "time", type("Later", (), {"time": lambda: 1 << 35}))
+        for module in (tokens, user):
+            monkeypatch.setattr(module, "time", type("Later", (), {"time": lambda: 1 << 35}))
         assert heard(socket) == 4403
         assert [event["errors"][0]["message"] for event in events] == ["the token has expired"]
         assert subscribe(other) == {"data": notes(2)}

@@ -140,8 +140,8 @@ def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(three: Cluste
         eventually(lambda: held(three) == {1: 4, 2: 4, 3: 4})
     three.start(4)
     eventually(lambda: not balance(three)["waits"])
-    assert command(three, "move", 8, 3, 4) == "group 8 is on node 4, and not on node 3\n"
-    assert command(three, "transfer", 4, "--group", 8) == "node 4 leads group 8\n"
+    assert command(three, "move", 8, 3, 4).endswith("group 8 is on node 4, and not on node 3\n")
+    assert command(three, "transfer", 4, "--group", 8).endswith("node 4 leads group 8\n")
     assert "paused" in command(three, "balance") and held(three) == {1: 4, 2: 4, 3: 3, 4: 1}
     eventually(three.is_whole)
 

@@ -67,7 +67,7 @@ def test_a_new_leader_ends_only_sessions_that_hold_something(nodes: list[Nearby]
         for number in (0, 2):
             holding[number].execute(f"BEGIN; INSERT INTO t VALUES ({number}); NOTIFY a, 'lost'")
         assert ask(nodes_at(nodes[0].address), "transfer", 2) == 2
-        eventually(lambda: all(node.home.member and node.home.member.node.raft.leader == 2 for node in nodes))
+        eventually(lambda: all(node.host.member and node.host.member.node.raft.leader == 2 for node in nodes))
         for client in holding:
             with pytest.raises(psycopg.OperationalError):
                 client.execute("COMMIT")
