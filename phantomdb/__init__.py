@@ -15,22 +15,27 @@ if TYPE_CHECKING:
 
     from phantomdb import aio, dbapi, errors
     from phantomdb.client.database import RemoteDatabase
+    from phantomdb.client.either import AnyDatabase, AnyTransaction
     from phantomdb.client.mongo import AsyncMongoClient, MongoClient
     from phantomdb.core.database import Database
     from phantomdb.core.errors import PhantomError, RetryableConflict
+    from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.options import Options
     from phantomdb.core.options.arguments import OptionArguments
+    from phantomdb.core.query.result import Result
     from phantomdb.core.transactions import Transaction
     from phantomdb.core.version import __version__ as __version__
 
-__all__ = ["AsyncMongoClient", "Database", "MongoClient", "Options", "PhantomError", "RetryableConflict", "Transaction",
-           "aio", "connect", "dbapi", "errors", "open"]
+__all__ = ["AnyDatabase", "AnyTransaction", "AsyncMongoClient", "Collection", "Database", "MongoClient", "Options",
+           "PhantomError", "Result", "RetryableConflict", "Transaction", "aio", "connect", "dbapi", "errors", "open"]
 
-_MODULES = {"AsyncMongoClient": "client.mongo", "Database": "core.database", "MongoClient": "client.mongo",
-            "Options": "core.options", "PhantomError": "core.errors", "RetryableConflict": "core.errors",
-            "Transaction": "core.transactions", "aio": "aio", "dbapi": "dbapi", "errors": "errors",
+_MODULES = {"AnyDatabase": "client.either", "AnyTransaction": "client.either", "AsyncMongoClient": "client.mongo",
+            "Collection": "core.frontends.documents", "Database": "core.database", "MongoClient": "client.mongo",
+            "Options": "core.options", "PhantomError": "core.errors", "Result": "core.query.result",
+            "RetryableConflict": "core.errors", "Transaction": "core.transactions",
             "__version__": "core.version",
-            **{name: name for name in ("client", "core", "frontends", "server", "testing")}}
+            **{name: name for name in ("aio", "client", "core", "dbapi", "errors", "frontends", "plugin", "server",
+                                       "testing")}}
 
 
 def open(path: str | os.PathLike[str], **options: Unpack[OptionArguments]) -> Database:
@@ -44,7 +49,7 @@ def open(path: str | os.PathLike[str], **options: Unpack[OptionArguments]) -> Da
     """
     from phantomdb.core.database import Database
     from phantomdb.core.options import Options
-    return Database(path, Options(**options) if options else None)
+    return Database(path, Options.named(options) if options else None)
 
 
 def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
@@ -58,7 +63,7 @@ def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
     return connected(target, key=key)
 
 
-def __getattr__(name: str) -> object:
+def _load(name: str) -> object:
     """The engine is loaded when it is first asked for: not every program that imports phantomdb opens a database."""
     if name not in _MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
@@ -66,6 +71,10 @@ def __getattr__(name: str) -> object:
     module = import_module(f"{__name__}.{_MODULES[name]}")
     value = globals()[name] = module if _MODULES[name].endswith(name) else getattr(module, name)
     return value
+
+
+if not TYPE_CHECKING:                # else a type checker would accept any name
+    __getattr__ = _load
 
 
 def __dir__() -> list[str]:

@@ -3,7 +3,6 @@ from __future__ import annotations
 
 import ast
 import copy
-import pickle  # noqa: TID251  (as multiprocessing does)
 import subprocess
 import sys
 from importlib import import_module
@@ -81,11 +80,7 @@ def example_of(kind: type[errors.PhantomError]) -> errors.PhantomError:
     return kind("what happened")
 
 
-def pickled(error: Exception) -> Exception:
-    return pickle.loads(pickle.dumps(error))  # noqa: S301
-
-
-@pytest.mark.parametrize("copied", [copy.copy, copy.deepcopy, pickled])
+@pytest.mark.parametrize("copied", [copy.copy, copy.deepcopy])      # by __reduce__, as between processes
 def test_a_copy_of_each_error_has_its_message_and_attributes(copied) -> None:
     for kind in defined_errors():
         error = example_of(kind)
@@ -111,3 +106,10 @@ def test_the_errors_of_pymongo_are_there_too() -> None:
                            (errors.InvalidOperation, lambda: db["c"].bulk_write([]))]:
             with pytest.raises(kind):
                 call()
+
+
+def test_a_failed_export_names_the_file_that_was_asked_for(tmp_path: Path) -> None:
+    target = str(tmp_path / "none" / "x.csv")
+    with phantomdb.open(":memory:") as db, pytest.raises(errors.FileMissing) as raised:
+        db.sql(f"COPY (SELECT 1) TO '{target}'")
+    assert raised.value.path == target

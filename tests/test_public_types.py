@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import ast
+import asyncio
 import inspect
 import re
 import subprocess
@@ -10,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+import phantomdb
 from phantomdb.core.frontends import documents
 from phantomdb.core.options import Options
 from phantomdb.core.options.arguments import OptionArguments
@@ -21,7 +23,7 @@ PROGRAM = """
 from typing import Any, assert_type
 
 import phantomdb
-from phantomdb.core import documents
+from phantomdb.core.frontends import documents
 from phantomdb.errors import ConnectionLost, DiskFull, DuplicateKey, EmbeddedOnly, UniqueViolation
 from phantomdb.errors import UniqueViolaton  # attr-defined
 from phantomdb.frontends.document.collection import Collection
@@ -43,6 +45,13 @@ db.transaction().collection("item").fnd_one({})  # attr-defined
 db.session().collection("item").fnd_one({})  # attr-defined
 db.sql("SELECT 1").fetch_all()  # attr-defined
 db.graphql("{ a }").date  # attr-defined
+db["item"].find({}, limt=1)  # call-arg
+db["item"].find_one({}, projecton={})  # call-arg
+db["item"].aggregate([], alowDiskUse=True)  # call-arg
+db["item"].create_index("a", uniqe=True)  # call-arg
+db["item"].find(filter={}, projection=["a"], limit=1, sort=[("a", 1)])
+db["item"].create_index("a", unique=True, expireAfterSeconds=5)
+print(phantomdb.Databse)  # attr-defined
 next(db.live("SELECT 1")).row  # attr-defined
 next(db.watch()).change  # attr-defined
 assert_type(db["item"].find_one({"_id": 1}), dict[str, Any] | None)
@@ -55,9 +64,26 @@ shared.sql("SELECT 1").fetch_all()  # attr-defined
 assert_type(shared["item"].delete_one({}, session=shared.transaction()).deleted_count, int)
 
 
+def work(txn: phantomdb.AnyTransaction) -> phantomdb.Result:
+    return txn.sql("SELECT 1")
+
+
+def use(either: phantomdb.AnyDatabase) -> phantomdb.Collection:
+    assert_type(either.run(work), phantomdb.Result)
+    with either.transaction() as txn:
+        work(txn)
+    return either["item"]
+
+
+use(db)
+use(shared)
+
+
 async def awaited() -> None:
     async with phantomdb.aio.connect("shop") as db:
         await db.collection("item").find_one({})
+        async with db.collection("item").find({}).sort("a").limit(1) as cursor:
+            cursor.limt(1)  # attr-defined
         db.colection("item")  # attr-defined
         db.collection("item").fnd_one({})  # attr-defined
         (await db.sql("SELECT 1")).fetch_all()  # attr-defined
@@ -84,7 +110,8 @@ def annotations(cls: type) -> dict[str, str]:
 
 
 def test_each_option_is_a_typed_argument_of_open() -> None:
-    assert "durability" in annotations(Options) and annotations(OptionArguments) == annotations(Options)
+    given = annotations(Options) | {"temporary_folder": "str | os.PathLike[str] | None"}     # kept as a str
+    assert "durability" in given and annotations(OptionArguments) == given
 
 
 def parameters(cls: type) -> dict[str, list[str]]:
@@ -95,3 +122,42 @@ def parameters(cls: type) -> dict[str, list[str]]:
 @pytest.mark.parametrize("cls", [collection.Collection, cursor.Cursor, cursor.CommandCursor, watching.ChangeStream])
 def test_the_types_of_documents_have_each_method_and_parameter(cls: type) -> None:
     assert parameters(cls) and parameters(getattr(documents, cls.__name__)) == parameters(cls)
+
+
+def test_the_types_of_the_package_are_those_of_its_values() -> None:
+    assert all(hasattr(phantomdb, name) for name in (*phantomdb.__all__, "plugin"))
+    with phantomdb.open(":memory:") as db, db.transaction() as txn:
+        assert isinstance(db, phantomdb.AnyDatabase) and isinstance(txn, phantomdb.AnyTransaction)
+        assert isinstance(txn.sql("SELECT 1"), phantomdb.Result)
+
+
+def test_open_takes_a_path_as_a_folder_and_suggests_an_option(tmp_path: Path) -> None:
+    with phantomdb.open(":memory:", temporary_folder=tmp_path) as db:
+        assert db.options.temporary_folder == str(tmp_path)
+    with pytest.raises(TypeError, match=r"open\(\) .* 'durabilty'; did you mean 'durability'"):
+        phantomdb.open(":memory:", durabilty="none")
+
+
+def test_responses_and_changes_print_their_data_alone() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE t (id int PRIMARY KEY)")
+        with db.changes(["t"]) as changes:
+            db.sql("INSERT INTO t VALUES (1)")
+            assert "RowChange(table=<t>, key=(1,), old=None, new=" in repr(next(changes))
+        assert repr(db.graphql("{t{id}}")) == '<phantomdb GraphQL response {"data":{"t":[{"id":1}]}}>'
+
+
+def test_an_awaited_cursor_is_closed_by_its_block(tmp_path: Path) -> None:
+    async def read() -> list[object]:
+        async with phantomdb.aio.connect(tmp_path / "db") as db:
+            await db["c"].insert_many([{"_id": 1}, {"_id": 2}])
+            async with db["c"].find() as cursor:
+                first = await cursor.next()
+            return [first, *await cursor.to_list()]
+
+    assert asyncio.run(read()) == [{"_id": 1}]
+
+
+def test_the_package_runs_as_the_command() -> None:
+    done = subprocess.run([sys.executable, "-m", "phantomdb", "version"], capture_output=True, text=True, check=True)
+    assert phantomdb.__version__ in done.stdout

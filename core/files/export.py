@@ -48,7 +48,7 @@ def appearing(path: str) -> Iterator[IO[bytes]]:
         return
     target = os.path.realpath(path)
     partial = f"{target}.phantomdb-part"
-    file = opened(partial, "wb")
+    file = opened(partial, "wb", name=path)
     try:
         with file:
             if os.path.exists(target):

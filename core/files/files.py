@@ -58,14 +58,14 @@ class _ReportingFile(io.FileIO):
         return count
 
 
-def opened(path: str, mode: str = "rb", report: Report | None = None) -> IO[bytes]:
-    """Raises FileMissing or StorageError if the file cannot be opened."""
+def opened(path: str, mode: str = "rb", report: Report | None = None, *, name: str = "") -> IO[bytes]:
+    """Raises FileMissing or StorageError if the file cannot be opened. These call it `name`, if that is given."""
     try:
         return open(path, mode) if report is None else io.BufferedReader(_ReportingFile(path, report), BLOCK_BYTES)
     except FileNotFoundError as error:
-        raise FileMissing("there is no such file or folder", path=path, errno=error.errno) from None
+        raise FileMissing("there is no such file or folder", path=name or path, errno=error.errno) from None
     except OSError as error:
-        raise StorageError(str(error.strerror), path=path, errno=error.errno) from None
+        raise StorageError(str(error.strerror), path=name or path, errno=error.errno) from None
 
 
 @contextmanager

@@ -5,7 +5,7 @@ frontends/document/collection.py has the docstrings; tests/test_public_types.py 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, Protocol, Self
+from typing import Any, Protocol, Self, TypedDict, Unpack
 
 from pymongo.operations import IndexModel
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
@@ -16,6 +16,43 @@ Pipeline = Sequence[Mapping[str, Any]]
 Projection = Mapping[str, Any] | Sequence[str] | None
 Sort = Any                               # a field, pairs or a mapping, as in PyMongo
 InTransaction = Any                      # None, or a transaction of the same open() or connect()
+
+
+class FindOneOptions(TypedDict, total=False):
+    projection: Mapping[str, Any] | Iterable[str] | None
+    skip: int
+    limit: int
+    sort: Sort
+    hint: Any
+    max_time_ms: int | None
+    session: InTransaction
+    let: Mapping[str, Any] | None
+    collation: Any
+    comment: Any
+    batch_size: int
+    allow_disk_use: bool | None
+    allow_partial_results: bool
+    no_cursor_timeout: bool
+
+
+class FindOptions(FindOneOptions, total=False):
+    filter: Filter | None
+
+
+class AggregateOptions(TypedDict, total=False):
+    allowDiskUse: bool | None
+    batchSize: int
+
+
+class IndexOptions(TypedDict, total=False):
+    name: str
+    unique: bool
+    sparse: bool
+    partialFilterExpression: Filter
+    expireAfterSeconds: float
+    background: bool
+    commitQuorum: int | str
+    maxTimeMS: int
 
 
 class Cursor(Protocol):
@@ -81,8 +118,8 @@ class Collection(Protocol):
     def insert_many(self, documents: Iterable[Mapping[str, Any]], ordered: bool = True,
                     bypass_document_validation: bool | None = None, session: InTransaction = None,
                     comment: Any = None) -> InsertManyResult: ...
-    def find(self, *arguments: Any, **named: Any) -> Cursor: ...
-    def find_one(self, filter: Any = None, *arguments: Any, **named: Any) -> Document | None: ...
+    def find(self, *arguments: Any, **named: Unpack[FindOptions]) -> Cursor: ...
+    def find_one(self, filter: Any = None, *arguments: Any, **named: Unpack[FindOneOptions]) -> Document | None: ...
     def count_documents(self, filter: Filter, session: InTransaction = None, comment: Any = None, *, skip: int = 0,
                         limit: int = 0, hint: Any = None, collation: Any = None,
                         maxTimeMS: int | None = None) -> int: ...
@@ -91,7 +128,7 @@ class Collection(Protocol):
                  hint: Any = None, collation: Any = None) -> list[Any]: ...
     def aggregate(self, /, pipeline: Pipeline, session: InTransaction = None, let: Mapping[str, Any] | None = None,
                   comment: Any = None, *, hint: Any = None, collation: Any = None, maxTimeMS: int | None = None,
-                  **others: Any) -> CommandCursor: ...
+                  **others: Unpack[AggregateOptions]) -> CommandCursor: ...
     def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None,
               resume_after: Mapping[str, Any] | None = None, max_await_time_ms: int | None = None,
               batch_size: int | None = None, collation: Any = None, start_at_operation_time: Any = None,
@@ -131,7 +168,8 @@ class Collection(Protocol):
                    let: Mapping[str, Any] | None = None, comment: Any = None) -> DeleteResult: ...
     def delete_many(self, filter: Filter, collation: Any = None, hint: Any = None, session: InTransaction = None,
                     let: Mapping[str, Any] | None = None, comment: Any = None) -> DeleteResult: ...
-    def create_index(self, keys: Any, session: InTransaction = None, comment: Any = None, **options: Any) -> str: ...
+    def create_index(self, keys: Any, session: InTransaction = None, comment: Any = None,
+                     **options: Unpack[IndexOptions]) -> str: ...
     def create_indexes(self, /, indexes: Sequence[IndexModel], session: InTransaction = None, comment: Any = None,
                        **others: Any) -> list[str]: ...
     def drop_index(self, /, index_or_name: Any, session: InTransaction = None, comment: Any = None,

@@ -1,6 +1,7 @@
 """The options of phantomdb.open()."""
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
 from typing import TYPE_CHECKING, Any, Literal, get_args
@@ -108,6 +109,9 @@ class Options(Declared):
         "object that does all file work, for tests and simulation; by default the disk")
 
     def __post_init__(self) -> None:
+        folder_given: object = self.temporary_folder
+        if isinstance(folder_given, os.PathLike):
+            object.__setattr__(self, "temporary_folder", os.fspath(folder_given))
         Declared.__post_init__(self)                         # super() fails in a dataclass with slots
         if self.file_system is not None and not callable(getattr(self.file_system, "open", None)):
             raise InvalidArgument(f"file_system must be an object like phantomdb.core.filesystems.MemoryFileSystem, "
@@ -116,6 +120,17 @@ class Options(Declared):
             raise InvalidArgument(
                 "level0_compaction_count <= level0_slowdown_count < level0_stop_count must hold, not "
                 f"{self.level0_compaction_count}, {self.level0_slowdown_count}, {self.level0_stop_count}")
+
+    @classmethod
+    def named(cls, values: Mapping[str, Any]) -> Options:
+        """The options that a program has passed to open(). The TypeError for an unknown one suggests the nearest."""
+        for name in values:
+            if name not in cls.__dataclass_fields__:
+                from difflib import get_close_matches
+                near = get_close_matches(name, cls.__dataclass_fields__, 1)
+                raise TypeError(f"open() got an unexpected keyword argument {name!r}; "
+                                + (f"did you mean {near[0]!r}?" if near else "docs/options.md lists the options"))
+        return cls(**values)
 
     def with_values(self, values: Mapping[str, Any]) -> Options:
         """A changed copy. Raises InvalidArgument."""

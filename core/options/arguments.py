@@ -1,6 +1,7 @@
 """The options of phantomdb.open() as keyword arguments, for type checkers. options.py declares them."""
 from __future__ import annotations
 
+import os
 from typing import TypedDict
 
 from phantomdb.core._ext.storage.disk.files import FileSystem
@@ -37,5 +38,5 @@ class OptionArguments(TypedDict, total=False):
     column_cache_bytes: int
     query_memory_bytes: int
     query_temporary_bytes: int
-    temporary_folder: str | None
+    temporary_folder: str | os.PathLike[str] | None
     file_system: FileSystem | FileSystemLike | None

@@ -41,6 +41,9 @@ class RowChange(NamedTuple):
     old: Row | None
     new: Row | None
 
+    def __repr__(self) -> str:
+        return f"RowChange(table=<{self.table.name}>, key={self.key!r}, old={self.old!r}, new={self.new!r})"
+
     def values(self, row: Row | None) -> dict[str, Value] | None:
         """`old` or `new` as a dict by column name, without the columns that are hidden from the subscriber."""
         hidden: object = HIDDEN

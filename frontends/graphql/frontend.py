@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
+SHOWN_BYTES = 500                        # of a response in its repr
 
 
 class GraphqlResult(msgspec.Struct, eq=False):
@@ -55,6 +56,10 @@ class GraphqlResult(msgspec.Struct, eq=False):
         if self._data is msgspec.UNSET:
             self._data = msgspec.json.decode(self.json).get("data")
         return self._data
+
+    def __repr__(self) -> str:
+        return f"<phantomdb GraphQL response {self.json[:SHOWN_BYTES].decode(errors='ignore')}" + (
+            "...>" if len(self.json) > SHOWN_BYTES else ">")
 
 
 class GraphqlSubscription(Subscription[GraphqlResult]):

@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Awaitable
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 from phantomdb.client.awaited.streams import each
 from phantomdb.client.documents import Collection, Documents, Pipeline, RemoteCursor
@@ -21,17 +21,31 @@ class AsyncCursor:
         self._cursor = cursor
         self._documents: Paged[Document] | None = None
 
-    def __getattr__(self, name: str) -> Any:
-        if name in ("explain", "distinct", "alive", "collection"):
-            return getattr(self._cursor, name)
-        if name not in _OPTIONS:
-            raise AttributeError(f"a cursor has no attribute {name!r}", name=name, obj=self)
+    if TYPE_CHECKING:                    # a type checker that saw __getattr__ would accept any name
+        def _set(self, *arguments: Any, **named: Any) -> Self: ...
+        sort = skip = limit = hint = collation = max_time_ms = batch_size = comment = allow_disk_use = _set
+        async def explain(self) -> Document: ...
+        async def distinct(self, key: str) -> list[Any]: ...
+        alive: bool
+        collection: AsyncCollection
+    else:
+        def __getattr__(self, name: str) -> Any:
+            if name in ("explain", "distinct", "alive", "collection"):
+                return getattr(self._cursor, name)
+            if name not in _OPTIONS:
+                raise AttributeError(f"a cursor has no attribute {name!r}", name=name, obj=self)
 
-        def set_option(*arguments: Any, **named: Any) -> AsyncCursor:
-            getattr(self._cursor, name)(*arguments, **named)
-            return self
+            def set_option(*arguments: Any, **named: Any) -> AsyncCursor:
+                getattr(self._cursor, name)(*arguments, **named)
+                return self
 
-        return set_option
+            return set_option
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
 
     def __aiter__(self) -> Self:
         return self
