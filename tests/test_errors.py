@@ -113,3 +113,12 @@ def test_a_failed_export_names_the_file_that_was_asked_for(tmp_path: Path) -> No
     with phantomdb.open(":memory:") as db, pytest.raises(errors.FileMissing) as raised:
         db.sql(f"COPY (SELECT 1) TO '{target}'")
     assert raised.value.path == target
+
+
+def test_load_advises_its_own_argument_and_no_flag(tmp_path: Path) -> None:
+    (file := tmp_path / "t.csv").write_text("a,b\n1,2\n", "utf-8")
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE t (id int)")
+        for columns in (None, ["id"]):
+            with pytest.raises(errors.UndefinedColumn, match=" columns= "):
+                db.load("t", file, columns)

@@ -103,6 +103,11 @@ class Import(Struct):
     caller: str = "command"              # or copy, load, request: messages spell options as this caller does
     tables: Sequence[str] = ()           # of a SQLite database: all that are imported, in this order
 
+    @property
+    def columns_option(self) -> str:
+        """How the caller names the columns, for messages."""
+        return {"load": "columns=", "copy": "a list of columns"}.get(self.caller, "--columns")
+
 
 class Done(Struct):
     """What an import did."""
@@ -208,6 +213,8 @@ class Importer:
     def into_collection(self, mode: str, progress: Progress) -> tuple[int, list[Sequence[Any]]]:
         from phantomdb.core.files.documents import WHOLE, documents_of, import_documents
         job, source = self.job, self.source
+        if job.columns and job.caller != "command":
+            raise InvalidArgument(f"{job.columns_option} goes with tables, and this is a collection")
         if job.columns or job.types or job.primary_key:
             raise InvalidArgument("--columns, --type and --primary-key go with tables, and this is a collection")
         if source.kind == "jsonl":
@@ -275,7 +282,8 @@ class Importer:
             parts.append(f"PRIMARY KEY ({', '.join(map(quote_ident, self.key))})")
         self.created = f"CREATE TABLE {job.name} ({', '.join(parts)})"
         if any(len(name.encode()) > MAX_NAME_BYTES for name in source.names) and not job.columns:
-            self.notes.append(f"names of more than {MAX_NAME_BYTES} bytes are cut (--columns says others)")
+            self.notes.append(f"names of more than {MAX_NAME_BYTES} bytes are cut ({self.job.columns_option} says "
+                              "others)")
         if job.is_dry_run:
             return None
         self.sql.execute(self.created)
@@ -293,8 +301,8 @@ class Importer:
             self.fields = [source.names.index(name) if name in source.names else fields.index(name) for name in names]
             self.targets = names
         elif len(names) != len(fields):
-            raise UndefinedColumn(f"the file has {len(fields)} columns ({', '.join(fields)}), and --columns names "
-                                  f"{len(names)}")
+            raise UndefinedColumn(f"the file has {len(fields)} columns ({', '.join(fields)}), and "
+                                  f"{self.job.columns_option} names {len(names)}")
         else:
             self.fields, self.targets = list(range(len(fields))), names
 
@@ -308,13 +316,13 @@ class Importer:
             self.fields, self.targets = list(range(len(fields))), writable
         else:
             raise UndefinedColumn(f"the file has {len(fields)} columns without names, and table {self.job.name} has "
-                                  f"{', '.join(writable)}: --columns says which ones they are")
+                                  f"{', '.join(writable)}: {self.job.columns_option} says which ones they are")
         if not self.job.columns and source.is_named:
             nameless = [position for position in self.fields
                         if not source.names[position] and fields[position] not in writable]
             if nameless:
                 self.notes.append(f"column {nameless[0] + 1} of the file has no name, and is not read "
-                                  "(--columns says which one it is)")
+                                  f"({self.job.columns_option} says which one it is)")
             self.fields = [position for position in self.fields if position not in nameless]
             self.targets = [source.names[position] if source.names[position] in writable else fields[position]
                             for position in self.fields]
@@ -327,7 +335,7 @@ class Importer:
             if name in writable:
                 return name
         raise UndefinedColumn(f'table {self.job.name} has no column "{field}" to put data into; it has '
-                              f'{", ".join(writable)}. --columns says which ones the file has')
+                              f'{", ".join(writable)}. {self.job.columns_option} says which ones the file has')
 
     def type_named(self, text: str | None) -> Type | None:
         """None if it is not a type of values (serial), or is invalid: CREATE TABLE will report that."""

@@ -69,6 +69,9 @@ class Guard:
                 scope["state"]["caller"] = error
         try:
             await self._app(scope, _Body(receive, *self._limits(scope, caller)).receive, noted)
+        except Exception:                                    # Starlette answers it further out
+            status = status or 500
+            raise
         finally:
             if place is not None:
                 place.release()

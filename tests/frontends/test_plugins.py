@@ -89,3 +89,11 @@ def test_the_example_of_the_manual_orders_as_sql_does_and_names_what_is_missing(
         for table, column in (("t", "none"), ("c", "e")):
             with pytest.raises(UndefinedColumn):
                 count(table, column)
+
+
+def test_a_route_that_raises_is_logged_with_the_status_of_its_answer(tmp_path: Path, caplog) -> None:
+    failing = COUNT.replace('request.path_params["table"]', 'request.path_params["none"]')
+    caplog.set_level("INFO")
+    with installed(tmp_path, {"failing": failing}, {"count": "failing:CountFrontend"}), served() as client:
+        assert client.get("/count/item").status_code == 500
+    assert [record.facts["status"] for record in caplog.records if record.getMessage() == "request"] == [500]
