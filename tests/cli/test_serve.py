@@ -1,6 +1,7 @@
 """`phantomdb serve`: its options, whom it refuses to serve, and TLS."""
 from __future__ import annotations
 
+import asyncio
 import dataclasses
 import os
 import re
@@ -15,6 +16,7 @@ from typing import Any
 
 import httpx
 import pytest
+import websockets
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
 
@@ -26,6 +28,7 @@ from phantomdb.server import ServerOptions, keys
 from phantomdb.server.listening import listen, reserve
 from tests.support.frontends import installed
 from tests.support.server.served import serving
+from tests.support.waiting import PATIENCE_S
 
 
 def refused(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], *arguments: str | Path) -> str:
@@ -151,7 +154,8 @@ def test_limits_reach_what_they_limit(tmp_path: Path) -> None:
 
 def test_a_message_may_be_as_large_as_a_body(tmp_path: Path) -> None:
     with serving(tmp_path, "--body-bytes-max", "10000") as (_, url), connect(
-            f"{url.replace('http', 'ws')}/graphql", origin=url, subprotocols=["graphql-transport-ws"]) as client:
+            f"{url.replace('http', 'ws')}/graphql", origin=url, subprotocols=["graphql-transport-ws"],
+            open_timeout=PATIENCE_S) as client:
         client.send('{"type":"connection_init"}'.ljust(10_000))
         assert client.recv() == '{"type":"connection_ack"}'
         client.send('{"type":"ping"}'.ljust(10_001))
@@ -199,6 +203,15 @@ class EchoFrontend:
 """
 
 
+async def greet(url: str, trusting: ssl.SSLContext) -> str | bytes:
+    """By asyncio: the other client of websockets uses its TLS socket in two threads, and now and then hangs in the
+    handshake."""
+    async with websockets.connect(f"{url.replace('http', 'ws')}/graphql", ssl=trusting, origin=url,
+                                  subprotocols=["graphql-transport-ws"], open_timeout=PATIENCE_S) as client:
+        await client.send('{"type":"connection_init"}')
+        return await client.recv()
+
+
 def test_everything_is_spoken_over_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """HTTP, WebSockets and the protocol of a frontend; and nothing without it."""
     certificate, key = certificate_in(tmp_path)
@@ -215,10 +228,7 @@ def test_everything_is_spoken_over_tls(tmp_path: Path, monkeypatch: pytest.Monke
             answer = httpx.post(f"{url}/sql", json={"sql": "SELECT 1"}, headers={"origin": url}, timeout=60,
                                 verify=trusting)
             assert answer.json()["rows"] == [[1]]
-            with connect(f"{url.replace('http', 'ws')}/graphql", ssl=trusting, origin=url,
-                         subprotocols=["graphql-transport-ws"]) as client:
-                client.send('{"type":"connection_init"}')
-                assert client.recv() == '{"type":"connection_ack"}'
+            assert asyncio.run(greet(url, trusting)) == '{"type":"connection_ack"}'
             with socket.create_connection(("127.0.0.1", int(found[1])), timeout=20) as plain:
                 with trusting.wrap_socket(plain, server_hostname="localhost") as safe:
                     safe.sendall(b"hello ")
