@@ -132,11 +132,12 @@ def test_nodes_join_hand_over_and_leave_by_commands(tmp_path: Path, capfd: pytes
             cluster("remove", first.url, "2")
             assert started[1].process.wait(120) == 0, "it ends by itself, and is not to be restarted"
             started[1].kill()
-            started[1].start()
-            assert started[1].process.wait(120) == 1
             ends = [event for line in capfd.readouterr().err.splitlines()
                     if line.startswith("{") and (event := json.loads(line))["event"] == "end"]
-            assert [(end["status"], "was removed" in end["reason"]) for end in ends] == [(0, True), (1, True)]
+            assert [(end["status"], "was removed" in end["reason"]) for end in ends] == [(0, True)]
+            started[1].launch()                              # the others tell it before it prints its URLs, or after
+            assert started[1].process.wait(120) == 1
+            assert "[node_removed]" in capfd.readouterr().err
             assert [node["node"] for node in status(first)["nodes"]] == [1, 3]
         with pytest.raises(NodeFolder):
             phantomdb.open(tmp_path / "2")

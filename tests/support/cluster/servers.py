@@ -25,10 +25,14 @@ class Server:
         self.folder, self.more = folder, more
         self.start(python=python)
 
-    def start(self, *more: str, python: Sequence[str] = (sys.executable,)) -> None:
+    def launch(self, *more: str, python: Sequence[str] = (sys.executable,)) -> None:
+        """Does not wait for the URLs, which a server that cannot start never prints."""
         self.process = subprocess.Popen(
             [*python, "-m", "phantomdb.cli", "serve", str(self.folder), "--port", "0", "--node-port", "0",
              "--log-level", "error", *(more or self.more)], stdout=subprocess.PIPE, text=True)
+
+    def start(self, *more: str, python: Sequence[str] = (sys.executable,)) -> None:
+        self.launch(*more, python=python)
         assert self.process.stdout
         lines = [self.process.stdout.readline() for _ in range(2)]
         self.http, self.url = (line.split()[-1] for line in lines)
