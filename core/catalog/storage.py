@@ -213,7 +213,14 @@ class CatalogCache:
         commit. If this raises, the transaction must be rolled back, at least to an earlier savepoint."""
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         before = self.at(transaction)
-        encoded = encode if self._store.is_finalized() else lambda item: encode(without_descriptions(item))
+        is_finalized = self._store.is_finalized()
+        known: dict[int, bytes] = {}                             # the check and save() want the same objects
+
+        def encoded(item: CatalogObject) -> bytes:
+            if item.id not in known:
+                known[item.id] = encode(item if is_finalized else without_descriptions(item))
+            return known[item.id]
+
         self._require_format(before, catalog, encoded)
         save(keys, before, catalog, encoded, private)
         transaction._changes_catalog = True
