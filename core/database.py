@@ -7,7 +7,7 @@ import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, Unpack
 
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
@@ -25,6 +25,7 @@ from phantomdb.core.transactions import Transaction
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
+    from phantomdb.core.files.arguments import FormArguments
     from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.frontends.interfaces import GraphqlResponse
     from phantomdb.core.notifications.hub import Listener
@@ -205,7 +206,7 @@ class Database(Resource):
         return session
 
     def load(self, table: str, data: Any, columns: Sequence[str] | None = None, *, schema: str = "public",
-             create: bool = False, **form: Any) -> int:
+             create: bool = False, **form: Unpack[FormArguments]) -> int:
         """Adds rows to a table and returns their number. All become visible at once, or none does.
 
         `data` is an Arrow table or reader, a pandas or polars frame, or anything else with __arrow_c_stream__. Columns

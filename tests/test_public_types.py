@@ -12,6 +12,9 @@ from pathlib import Path
 import pytest
 
 import phantomdb
+from phantomdb.client.awaited.signatures import Signatures
+from phantomdb.core.files.arguments import FormArguments
+from phantomdb.core.files.detection.source import Form
 from phantomdb.core.frontends import documents
 from phantomdb.core.options import Options
 from phantomdb.core.options.arguments import OptionArguments
@@ -51,6 +54,8 @@ db["item"].aggregate([], alowDiskUse=True)  # call-arg
 db["item"].create_index("a", uniqe=True)  # call-arg
 db["item"].find(filter={}, projection=["a"], limit=1, sort=[("a", 1)])
 db["item"].create_index("a", unique=True, expireAfterSeconds=5)
+db.load("item", "item.csv", dates="dmy", header=False)
+db.load("item", "item.csv", delimeter=";")  # call-arg
 print(phantomdb.Databse)  # attr-defined
 next(db.live("SELECT 1")).row  # attr-defined
 next(db.watch()).change  # attr-defined
@@ -59,6 +64,7 @@ assert_type(db["item"].find({}).sort("a").limit(1).to_list(), list[dict[str, Any
 
 shared = phantomdb.connect("shop")
 shared.colection("item")  # attr-defined
+shared.load("item", "item.csv", delimeter=";")  # call-arg
 shared["item"].fnd_one({})  # attr-defined
 shared.sql("SELECT 1").fetch_all()  # attr-defined
 assert_type(shared["item"].delete_one({}, session=shared.transaction()).deleted_count, int)
@@ -87,6 +93,11 @@ async def awaited() -> None:
         db.colection("item")  # attr-defined
         db.collection("item").fnd_one({})  # attr-defined
         (await db.sql("SELECT 1")).fetch_all()  # attr-defined
+        await db["item"].update_one({}, {}, upsrt=True)  # call-arg
+        (await db["item"].insert_one({})).inserted  # attr-defined
+        db["item"].find({}, limt=1)  # call-arg
+        assert_type(await db["item"].aggregate([], allowDiskUse=True), list[dict[str, Any]])
+        await db.load("item", "item.csv", delimeter=";")  # call-arg
 """
 
 
@@ -114,6 +125,10 @@ def test_each_option_is_a_typed_argument_of_open() -> None:
     assert "durability" in given and annotations(OptionArguments) == given
 
 
+def test_each_option_of_a_file_is_a_typed_argument_of_load() -> None:
+    assert "dates" in annotations(Form) and annotations(FormArguments) == annotations(Form)
+
+
 def parameters(cls: type) -> dict[str, list[str]]:
     return {name: list(inspect.signature(method).parameters)
             for name, method in vars(cls).items() if inspect.isfunction(method) and not name.startswith("_")}
@@ -122,6 +137,11 @@ def parameters(cls: type) -> dict[str, list[str]]:
 @pytest.mark.parametrize("cls", [collection.Collection, cursor.Cursor, cursor.CommandCursor, watching.ChangeStream])
 def test_the_types_of_documents_have_each_method_and_parameter(cls: type) -> None:
     assert parameters(cls) and parameters(getattr(documents, cls.__name__)) == parameters(cls)
+
+
+def test_each_method_of_a_collection_has_a_signature_for_asyncio() -> None:
+    assert {name for name in vars(Signatures) if name[0] != "_"} == parameters(documents.Collection).keys() - {
+        "find", "watch"}
 
 
 def test_the_types_of_the_package_are_those_of_its_values() -> None:

@@ -4,12 +4,15 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import IO, Any
+from typing import IO, TYPE_CHECKING, Any, Unpack
 
 from phantomdb.client import files, statements
 from phantomdb.client.connection import Connection
 from phantomdb.client.upkeep import value_of
 from phantomdb.protocol.errors import AnswerLost
+
+if TYPE_CHECKING:
+    from phantomdb.core.files.arguments import FormArguments
 
 IN_MEMORY_BYTES = 64 << 20               # of the encoded data; more waits in a temporary file
 ONE_CALL_BYTES = 1 << 16                 # more is uploaded in pieces
@@ -17,7 +20,7 @@ BATCH_BYTES = 16 << 20                   # the server holds one batch at a time
 
 
 async def load(connection: Connection, /, table: str, data: Any, columns: Sequence[str] | None = None, *,
-               schema: str = "public", create: bool = False, **form: Any) -> int:
+               schema: str = "public", create: bool = False, **form: Unpack[FormArguments]) -> int:
     """Adds the rows of an Arrow table or reader, a pandas or polars frame, or a file, like Database.load()."""
     if isinstance(data, str | os.PathLike):
         from phantomdb.core.files.files import opened

@@ -2,13 +2,20 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Awaitable
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Self, Unpack
 
 from phantomdb.client.awaited.streams import each
 from phantomdb.client.documents import Collection, Documents, Pipeline, RemoteCursor
 from phantomdb.client.pages import Paged
 from phantomdb.client.streams import EventFeed
 from phantomdb.frontends.document.values import Document
+
+if TYPE_CHECKING:
+    from phantomdb.client.awaited.signatures import Signatures
+    from phantomdb.core.frontends.documents import FindOptions
+else:
+    class Signatures:
+        pass
 
 _OPTIONS = frozenset(("sort", "skip", "limit", "hint", "collation", "max_time_ms", "batch_size", "comment",
                       "allow_disk_use"))
@@ -82,8 +89,8 @@ class AsyncCursor:
         return AsyncCursor(clone)
 
 
-class AsyncCollection(Collection):
-    def find(self, *arguments: Any, **named: Any) -> AsyncCursor:
+class AsyncCollection(Signatures, Collection):               # type: ignore[misc]
+    def find(self, *arguments: Any, **named: Unpack[FindOptions]) -> AsyncCursor:
         """Like find() of a collection of phantomdb.connect()."""
         return AsyncCursor(RemoteCursor(self, *arguments, **named))          # type: ignore[arg-type]
 
