@@ -39,13 +39,13 @@ def run(folder: Path, rounds: int, **environment: str) -> dict[str, Any]:
     return report
 
 
-def test_nothing_is_left_alive(tmp_path: Path) -> None:
+def test_no_native_object_is_alive_after_a_workload(tmp_path: Path) -> None:
     counts = run(tmp_path, 4, PYTHONPATH=str(build("debug")))["counts"]
     assert len(counts) > 10
     assert not any(counts.values()), f"left alive: { {kind: count for kind, count in counts.items() if count} }"
 
 
-def test_a_census_sees_what_is_alive(tmp_path: Path) -> None:
+def test_the_census_counts_the_native_objects_of_an_open_database(tmp_path: Path) -> None:
     """Else the test above shows nothing."""
     script = f"""if True:
         import phantomdb

@@ -58,7 +58,7 @@ def test_errors_of_each_language_are_caught() -> None:
 
 
 @pytest.mark.parametrize("name", ["UniqueViolaton", "ParamSpec", "_pymongo"])
-def test_other_names_are_not_there(name: str) -> None:
+def test_misspelled_and_internal_names_are_no_attributes_of_errors(name: str) -> None:
     assert not hasattr(errors, name)
 
 
@@ -98,7 +98,7 @@ def test_a_star_imports_each_error_and_nothing_else() -> None:
     assert all(issubclass(value, Exception) for value in names.values())
 
 
-def test_the_errors_of_pymongo_are_there_too() -> None:
+def test_errors_of_pymongo_can_be_caught_through_the_errors_module() -> None:
     with phantomdb.open(":memory:") as db:
         for kind, call in [(errors.InvalidName, lambda: db["a$b"]),
                            (errors.InvalidDocument, lambda: db["c"].insert_one({"a": object()})),

@@ -13,7 +13,7 @@ NAMES = dict(section.split("]\n") for section in SECTIONS)
 
 
 @pytest.mark.parametrize("module", NAMES)
-def test_names_and_parameters_stay(module: str) -> None:
+def test_released_names_and_parameters_still_exist(module: str) -> None:
     for line in NAMES[module].splitlines():
         path, *parameters = line.split()
         thing = reduce(getattr, path.split("."), import_module(module))

@@ -67,7 +67,7 @@ def fast_calls(db: Any) -> list[Callable[[], object]]:
     ("SELECT random(), name FROM ware", [], "none (sql_context)"),
     ("WITH gone AS (DELETE FROM ware WHERE id = 9 RETURNING id) SELECT * FROM gone", [], "none (sql_steps)"),
     ("SELECT * FROM note", [], "none (sql_collection_fields)")])
-def test_explain_names_the_way_that_is_counted(db: phantomdb.Database, text: str, parameters: Any, shown: str) -> None:
+def test_explain_and_counters_agree_on_the_path(db: phantomdb.Database, text: str, parameters: Any, shown: str) -> None:
     assert (f"Fast Path: {shown}",) in db.sql(f"EXPLAIN {text}", parameters).fetchall()
     assert missed(db, lambda: db.sql(text, parameters)) == dict.fromkeys(re.findall(r"\((.*)\)", shown), 1)
 

@@ -215,7 +215,7 @@ RULES: list[Rule] = [layout, header, exception_clauses, banned, portable, layers
 
 
 @pytest.mark.parametrize("rule", RULES, ids=lambda rule: rule.__name__)
-def test_each_file_keeps_the_rule(rule: Rule) -> None:
+def test_every_project_file_passes_each_tidy_rule(rule: Rule) -> None:
     problems = [f"{path.relative_to(ROOT)}:{line}: {what}"
                 for path in project_files() for line, what in rule(path, path.read_text("utf-8"))]
     assert not problems, "\n" + "\n".join(problems)

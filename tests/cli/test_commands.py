@@ -106,7 +106,7 @@ def in_use(folder: Path) -> Iterator[None]:
         process.communicate()
 
 
-def test_looking_needs_no_lock(command: Command, folder: Path) -> None:
+def test_inspect_works_on_a_locked_database_and_compact_is_refused(command: Command, folder: Path) -> None:
     with in_use(folder):
         assert command("inspect", folder).status == 0
         refused = command("compact", folder)
@@ -221,7 +221,7 @@ def test_verify_prints_json_or_plain_text(command: Command, folder: Path) -> Non
     assert "\x1b" not in text
 
 
-def test_verify_tells_all_damage(command: Command, folder: Path) -> None:
+def test_verify_reports_every_damaged_file(command: Command, folder: Path) -> None:
     tables = sorted(folder.glob("*.table"))
     for path in tables:
         data = bytearray(path.read_bytes())

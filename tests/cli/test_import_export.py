@@ -314,7 +314,7 @@ def test_a_named_pipe_is_imported_like_a_file(command: Command, tmp_path: Path) 
     assert command.sql("TABLE item") == [(1,)]
 
 
-def test_a_trial_changes_nothing(command: Command, tmp_path: Path) -> None:
+def test_a_dry_run_shows_the_table_and_imports_nothing(command: Command, tmp_path: Path) -> None:
     file = write(tmp_path / "t.csv", "id;name\n1;Ada\n2;Bob\n")
     assert command("import", file, "--dry-run") == 0, command.errors
     assert "CREATE TABLE t (id integer, name text)" in command.output and "Bob" in command.output
@@ -347,7 +347,7 @@ def test_columns_go_by_the_header(command: Command, tmp_path: Path) -> None:
     assert 'table t has no column "z" to put data into; it has a, b, c' in command.errors
 
 
-def test_a_table_that_is_there_is_not_touched_by_accident(command: Command, tmp_path: Path) -> None:
+def test_import_into_an_existing_table_needs_append_or_replace(command: Command, tmp_path: Path) -> None:
     file = write(tmp_path / "t.csv", "a\n1\n")
     assert command("import", file) == 0
     for mode in ([], ["--create"]):
@@ -405,7 +405,7 @@ def test_batches_skip_and_report_refused_rows(command: Command, tmp_path: Path, 
     assert "3 rows refused" in lines[3] and "3 rows imported" in command.output
 
 
-def test_foreign_keys_name_the_line(command: Command, tmp_path: Path) -> None:
+def test_a_foreign_key_violation_in_a_batched_import_names_its_line(command: Command, tmp_path: Path) -> None:
     command.sql("CREATE TABLE p (a int PRIMARY KEY); INSERT INTO p VALUES (1); CREATE TABLE t (a int REFERENCES p)")
     file = write(tmp_path / "t.csv", "a\n1\n2\n1\n")
     assert command("import", file, "--append", "--batch", "10") == 1
@@ -415,7 +415,7 @@ def test_foreign_keys_name_the_line(command: Command, tmp_path: Path) -> None:
     assert "Key (a)=(2) is not present" in command.errors and "nothing was imported" in command.errors
 
 
-def test_lines_are_named_in_a_large_load_too(command: Command, tmp_path: Path) -> None:
+def test_errors_in_a_large_import_name_the_line_or_key(command: Command, tmp_path: Path) -> None:
     """One that goes past the transaction."""
     command.sql("CREATE TABLE t (a int PRIMARY KEY, b int NOT NULL, c int CHECK (c >= 0))")
     lines = [f"{number},1,1" for number in range(30_000)]

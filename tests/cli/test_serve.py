@@ -69,7 +69,7 @@ def test_programs_of_this_machine_share_its_folder(tmp_path: Path) -> None:
         assert own.sql("SELECT count(*) FROM item").fetchone() == (0,)
 
 
-def test_a_closed_terminal_ends_it_in_order(tmp_path: Path) -> None:
+def test_sighup_stops_the_server_cleanly(tmp_path: Path) -> None:
     as_usual = "import signal; signal.signal(signal.SIGHUP, signal.SIG_DFL)"     # even if nohup holds the tests
     with serving(tmp_path, before=as_usual) as (process, address):
         assert httpx.get(f"{address}/health", timeout=60).is_success  # it has begun
@@ -77,7 +77,7 @@ def test_a_closed_terminal_ends_it_in_order(tmp_path: Path) -> None:
         assert process.wait() == 0 and not (tmp_path / "node.sock").exists()
 
 
-def test_a_signal_that_python_drops_ends_it_all_the_same(tmp_path: Path) -> None:
+def test_sigterm_inside_a_weakref_callback_at_startup_still_stops_the_server(tmp_path: Path) -> None:
     """It comes while the server starts, inside the callback of a weak reference."""
     dropped = """
 import signal, weakref
@@ -96,7 +96,7 @@ run.application = application"""
         assert process.wait(20) == 0, "it does not wait for its deadline"
 
 
-def test_a_signal_that_python_wraps_is_no_failure(tmp_path: Path) -> None:
+def test_sigterm_during_class_creation_at_startup_exits_with_status_0(tmp_path: Path) -> None:
     """It comes while the server starts, as an import creates a class."""
     wrapped = """
 import signal
@@ -110,7 +110,7 @@ run.application = lambda *_: type("Imported", (), {"attribute": Named()})"""
         assert process.wait(20) == 0
 
 
-def test_every_option_is_one_of_the_command_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_option_can_be_set_on_the_command_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     chosen, words = {}, []
     for kind in (ServerOptions, Options):
         chosen[kind] = {item.name: another(item) for item in dataclasses.fields(kind) if item.name != "file_system"}
@@ -132,13 +132,13 @@ def test_every_option_is_one_of_the_command_line(tmp_path: Path, monkeypatch: py
     assert calls == [(tmp_path, "127.0.0.1", 8642, ServerOptions(**chosen[ServerOptions]), Options(**chosen[Options]))]
 
 
-def test_wrong_numbers_are_wrong_usage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
-                                       capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_option_values_are_refused_by_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
+                                                   capsys: pytest.CaptureFixture[str]) -> None:
     assert "--threads" in refused(monkeypatch, capsys, tmp_path, "--threads", "0")
     assert "durability must be one of" in refused(monkeypatch, capsys, tmp_path, "--durability", "never")
 
 
-def test_limits_reach_what_they_limit(tmp_path: Path) -> None:
+def test_limits_given_on_the_command_line_are_enforced(tmp_path: Path) -> None:
     deep, schema = "{ item { id } }", "{ __schema { queryType { name } } }"
     with serving(tmp_path, "--graphql-depth", "1", "--no-graphql-introspection", "--connections-max", "2",
                  "--memtable-bytes", "262144") as (_, url), httpx.Client(base_url=url, timeout=30) as client:
@@ -152,7 +152,7 @@ def test_limits_reach_what_they_limit(tmp_path: Path) -> None:
         assert [httpx.get(f"{url}/health", timeout=60).status_code for _ in range(2)] == [503, 503]
 
 
-def test_a_message_may_be_as_large_as_a_body(tmp_path: Path) -> None:
+def test_a_websocket_message_over_the_body_limit_closes_the_socket(tmp_path: Path) -> None:
     with serving(tmp_path, "--body-bytes-max", "10000") as (_, url), connect(
             f"{url.replace('http', 'ws')}/graphql", origin=url, subprotocols=["graphql-transport-ws"],
             open_timeout=PATIENCE_S) as client:
@@ -164,8 +164,8 @@ def test_a_message_may_be_as_large_as_a_body(tmp_path: Path) -> None:
         assert closed.value.rcvd is not None and closed.value.rcvd.code == 1009
 
 
-def test_other_machines_need_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-                                  ) -> None:
+def test_a_public_host_needs_a_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+                                   ) -> None:
     """Whether the address is a name, all addresses or one; TLS makes no difference."""
     certificate, key = certificate_in(tmp_path)
     for host in ("0.0.0.0", "::", "192.0.2.1", "example.org"):
@@ -275,7 +275,7 @@ def test_another_address_is_served_with_keys_from_any_file(tmp_path: Path) -> No
         assert answer.json()["rows"] == [[1]]
 
 
-def test_a_reserved_port_waits_for_who_listens() -> None:
+def test_a_reserved_port_can_be_listened_on_but_not_bound_by_others() -> None:
     """A node listens there only when the first other one joins, which may be much later."""
     with reserve("127.0.0.1") as reserved, socket.socket() as other:
         address = reserved.getsockname()

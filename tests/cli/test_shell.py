@@ -421,7 +421,7 @@ def test_help_and_exit_of_other_shells_are_understood(keyboard: Keyboard) -> Non
     assert keyboard.errors == ""
 
 
-def test_the_keyboard_ends_and_interrupts(keyboard: Keyboard) -> None:
+def test_ctrl_c_drops_the_line_and_ctrl_d_exits(keyboard: Keyboard) -> None:
     out = keyboard("select 1 from\x03select 2 as two;\r\x04")         # Ctrl-C drops the line, Ctrl-D leaves
     assert "two" in out and keyboard.errors == ""
 
@@ -457,7 +457,7 @@ def test_keywords_and_names_are_completed(looking: Talk, text: str, there: list[
     assert not set(there) - set(found) and not set(absent) & set(found), found
 
 
-def test_return_ends_whole_statements() -> None:
+def test_input_is_complete_only_after_a_whole_statement_or_command() -> None:
     for text, expected in (("select 1;", True), ("select 1", False), ("select ';", False), ("", True), ("\\d x", True),
                            ("select 1; -- done", True), ("quit", True),
                            ("select\nquit", False), ("select 1; select", False), ("/* ; */", False)):
@@ -477,7 +477,7 @@ def test_only_long_output_goes_to_the_pager(monkeypatch: pytest.MonkeyPatch, tmp
     assert out.getvalue() == "a\n"
 
 
-def test_a_defect_does_not_end_the_talk(keyboard: Keyboard, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_shell_continues_after_an_internal_error(keyboard: Keyboard, monkeypatch: pytest.MonkeyPatch) -> None:
     real = Shell.execute
 
     def execute(self: Shell, text: str) -> None:
@@ -490,7 +490,7 @@ def test_a_defect_does_not_end_the_talk(keyboard: Keyboard, monkeypatch: pytest.
     assert "ZeroDivisionError" in keyboard.errors and "three" in out
 
 
-def test_leaving_is_no_error() -> None:
+def test_the_exception_that_exits_the_shell_is_no_phantom_error() -> None:
     assert not issubclass(Leave, PhantomError)
 
 

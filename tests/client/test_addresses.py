@@ -80,7 +80,7 @@ def port_of(db: Any) -> int:
     return int(db._connection().transport.address[1])
 
 
-def test_another_server_takes_over(nodes: Nodes) -> None:
+def test_a_client_fails_over_to_the_next_server_of_its_url(nodes: Nodes) -> None:
     with phantomdb.connect(f"{nodes.url}?read=nearest&max_staleness_s=5") as db:
         db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
         assert port_of(db) == nodes.ports[0]
@@ -113,7 +113,7 @@ def test_a_client_finds_all_servers_from_one(nodes: Nodes, monkeypatch: pytest.M
         assert db.sql("SELECT 1").fetchall() == [(1,)] and port_of(db) == nodes.ports[0]
 
 
-def test_the_leader_is_found(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_follows_not_leader_errors_to_the_leader(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
     """Of three servers one takes calls; the first names it, the second knows nobody."""
     leader = nodes.servers[2]
     hints = {nodes.servers[0]: f"127.0.0.1:{nodes.ports[2]}", nodes.servers[1]: None}

@@ -62,7 +62,7 @@ def db(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Any]:
         yield stack.enter_context(RemoteDatabase(Target(Servers([Server(str(tmp_path / "socket"))]), "test")))
 
 
-def test_load_makes_a_table(db: Any, tmp_path: Path) -> None:
+def test_load_with_create_makes_a_missing_table_and_appends_to_an_existing_one(db: Any, tmp_path: Path) -> None:
     frame = pd.DataFrame({"Item": ["cup", "pen"], "price": [2.5, 1.0], "day": pd.to_datetime(["2024-05-01"] * 2)})
     (tmp_path / "sale.csv").write_text("item;price\ncup;2,5\n", "utf-8")
     for _ in range(2):                                       # the second time it is there
@@ -139,7 +139,7 @@ def test_large_results_have_the_same_values(db: Any) -> None:
     assert table.slice(0, 9).to_pylist() == db.sql(text, [9]).arrow().to_pylist()
 
 
-def test_errors_are_the_same(db: Any) -> None:
+def test_sql_and_document_errors_keep_their_class_and_fields(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
     db.sql("INSERT INTO item VALUES (1)")
     with pytest.raises(UniqueViolation) as violation:
@@ -232,7 +232,7 @@ def test_run_repeats_a_function_after_conflicts(db: Any) -> None:
         second.commit()
 
 
-def test_each_thread_has_a_session(db: Any) -> None:
+def test_an_open_transaction_is_invisible_to_other_threads(db: Any) -> None:
     db.sql("BEGIN")
     db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
     seen: list[int] = []
@@ -322,7 +322,7 @@ def test_documents_get_an_id_and_rows_none(db: Any) -> None:
     assert notes.find_one({"n": 2}) == document
 
 
-def test_what_is_no_filter_is_refused_each_time(db: Any) -> None:
+def test_a_filter_of_the_wrong_type_raises_type_error_on_every_call(db: Any) -> None:
     notes = db.collection("note")
     calls = (notes.delete_one, notes.delete_many, notes.count_documents, lambda found: list(notes.find(found)),
              lambda found: notes.update_one(found, {"$set": {"n": 1}}))
@@ -407,7 +407,7 @@ def test_another_client_of_zeromq_is_understood(tmp_path: Path) -> None:
         server.close()
 
 
-def test_columns_of_a_known_statement_change(db: Any) -> None:
+def test_a_cached_statement_returns_columns_that_were_added_later(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
     db.sql("INSERT INTO item VALUES (1)")
     for column in ("name", "price"):
@@ -419,7 +419,7 @@ def test_columns_of_a_known_statement_change(db: Any) -> None:
             assert found.names[-1] == column and len(found.types) == len(found.fetchone())
 
 
-def test_a_statement_is_stopped_before_it_has_begun(tmp_path: Path) -> None:
+def test_a_queued_statement_can_be_cancelled_before_it_starts(tmp_path: Path) -> None:
     with phantomdb.open("/db", file_system=MemoryFileSystem()) as database, socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(tmp_path / "socket"))
         listener.listen()
@@ -438,7 +438,7 @@ def test_a_statement_is_stopped_before_it_has_begun(tmp_path: Path) -> None:
         server.close()
 
 
-def test_a_key_counts_until_it_is_removed(tmp_path: Path) -> None:
+def test_adding_and_removing_api_keys_affects_open_connections(tmp_path: Path) -> None:
     from phantomdb.core.roles import Role
     from phantomdb.server import keys
 
@@ -467,7 +467,7 @@ def test_a_key_counts_until_it_is_removed(tmp_path: Path) -> None:
         server.close()
 
 
-def test_run_repeats_a_conflict_at_its_turn(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_run_retries_a_conflict_raised_by_begin(monkeypatch: pytest.MonkeyPatch) -> None:
     """A definition may change while it waits."""
     def begin_at_third(calls: SessionCalls, *arguments: Any) -> Any:
         begun.append(arguments)
@@ -488,7 +488,7 @@ def test_run_repeats_a_conflict_at_its_turn(monkeypatch: pytest.MonkeyPatch) -> 
     assert len(begun) == 6
 
 
-def test_a_function_that_has_met_others_takes_turns(tmp_path: Path) -> None:
+def test_contending_run_calls_rarely_retry(tmp_path: Path) -> None:
     tries = 0
 
     def take(txn: Any) -> None:
@@ -546,7 +546,7 @@ def test_a_transaction_gives_back_its_locks(db: Any) -> None:
     assert db.sql("SELECT pg_try_advisory_lock(5)").scalar()
 
 
-def test_another_thread_reads_on(db: Any) -> None:
+def test_another_thread_can_fetch_a_scan_while_its_connection_is_in_use(db: Any) -> None:
     """The rest of a result comes over the connection that its thread goes on to use."""
     db.kv.write([(b"%05d" % number, b"") for number in range(20_000)])
     for _ in range(5):

@@ -235,8 +235,8 @@ def test_a_call_without_an_answer_is_done_once(db: RemoteDatabase, monkeypatch: 
 
 
 @pytest.mark.parametrize("is_sent", [True, False])
-def test_an_error_after_some_effects_comes_again(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch, is_sent: bool
-                                                 ) -> None:
+def test_a_retried_bulk_write_reports_its_first_error(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch, is_sent: bool
+                                                      ) -> None:
     place = db.collection("place")
     place.insert_one({"_id": 2})
     losing(db, monkeypatch, is_sent=is_sent)
@@ -245,13 +245,13 @@ def test_an_error_after_some_effects_comes_again(db: RemoteDatabase, monkeypatch
     assert error.value.details["nInserted"] == 1 and place.count_documents({}) == 2
 
 
-def test_a_long_result_is_read_again(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fetching_resumes_after_a_lost_connection(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
     result = db.sql("SELECT i FROM generate_series(1, 25000) AS i")
     losing(db, monkeypatch, is_sent=True)
     assert result.fetchall() == [(i + 1,) for i in range(25000)]
 
 
-def test_a_known_statement_goes_on_as_text(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_cached_insert_runs_once_across_a_reconnection(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
     for number in range(3):
         db.sql("INSERT INTO item VALUES (?, 0)", [number])
     losing(db, monkeypatch, is_sent=True)
@@ -326,7 +326,7 @@ def test_a_write_to_a_server_that_stays_away_is_commit_unknown(server: Node, db:
     assert db.sql("SELECT id FROM item").fetchall() == [(0,)]
 
 
-def test_what_a_session_had_is_not_missed_in_silence(server: Node, db: RemoteDatabase) -> None:
+def test_lost_session_state_raises_connection_lost_once(server: Node, db: RemoteDatabase) -> None:
     for text in ("CREATE TEMP TABLE mine (id integer)", "PREPARE one AS SELECT 1",
                  "SELECT pg_advisory_lock(1)"):
         db.sql(text)

@@ -47,7 +47,7 @@ def test_copy_reads_the_programs_file_anywhere_in_a_text(served: Served, db: Any
     assert served.ids() == ids
 
 
-def test_a_text_writes_many_files_each_time(db: Any) -> None:
+def test_a_script_with_many_copy_statements_writes_all_files_on_each_run(db: Any) -> None:
     text = "; ".join(f"COPY (SELECT count(*) + {number} FROM item) TO '{number}.txt'" for number in range(15))
     for count in range(12):                                  # the server keeps none of them
         assert db.sql(f"INSERT INTO item SELECT count(*), 0 FROM item; {text}; SELECT 5").scalar() == 5

@@ -46,7 +46,7 @@ print(db.sql("SELECT length(?)", ["x" * 5_000_000]).scalar(), db.sql("SELECT * F
 
 
 @pytest.mark.parametrize("start", ["patched", "preloaded"])
-def test_greenlets_wait_side_by_side(served: Served, start: str) -> None:
+def test_a_waiting_greenlet_does_not_block_the_others(served: Served, start: str) -> None:
     served.database.sql("INSERT INTO item VALUES (1, 0)")
     done = subprocess.run([sys.executable, "-c", PROGRAM, served.url, start], capture_output=True, text=True,
                           timeout=2 * GUARD_S, check=False)

@@ -73,7 +73,7 @@ def test_wide_rows_make_short_pages(served: Served, relay: Relay, monkeypatch: p
         assert len(result.fetchall()) == len(list(cursor)) == 49
 
 
-def test_a_result_outlives_what_follows(served: Served) -> None:
+def test_a_result_stays_readable_after_later_statements_and_transactions(served: Served) -> None:
     with phantomdb.connect(served.url) as db:
         plain = db.sql(QUERIES[0])
         with db.transaction() as txn:
@@ -112,7 +112,7 @@ def test_a_lost_result_never_seems_complete(relay: Relay, query: str) -> None:
         assert other.fetchall() == ALL
 
 
-def test_the_error_tells_what_became_of_the_statement(served: Served, relay: Relay) -> None:
+def test_a_cut_result_raises_transaction_lost_or_answer_lost(served: Served, relay: Relay) -> None:
     with phantomdb.connect(relay.url) as db:
         with pytest.raises(TransactionLost), db.transaction() as txn:
             result = txn.sql(QUERIES[0])
@@ -125,7 +125,7 @@ def test_the_error_tells_what_became_of_the_statement(served: Served, relay: Rel
     assert served.database.sql("SELECT n FROM item WHERE id = 1").scalar() == 3
 
 
-def test_a_query_starts_again_only_if_nothing_has_followed(relay: Relay) -> None:
+def test_only_the_latest_query_is_restarted_after_a_lost_connection(relay: Relay) -> None:
     with phantomdb.connect(relay.url) as db:
         first, last = db.sql(QUERIES[0]), db.sql(QUERIES[0])
         relay.cut()

@@ -216,7 +216,7 @@ def is_ended(line: socket.socket) -> bool:
     return True
 
 
-def test_a_stranger_may_send_little(served: Served) -> None:
+def test_a_large_message_is_refused_before_hello_and_accepted_after_it(served: Served) -> None:
     line = Link(served.near)
     line.send([0, "hello", {"version": 1, "key": "x" * STRANGER_BYTES_MAX}])
     assert line.answer(0)[2]["code"] == "limit_exceeded"
@@ -227,7 +227,7 @@ def test_a_stranger_may_send_little(served: Served) -> None:
     line.close()
 
 
-def test_a_silent_stranger_is_let_go(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_connection_without_hello_is_closed_after_a_timeout(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
     with served.connect(served.near) as db:
         monkeypatch.setattr(server_state, "STRANGER_S", 0.2)
         for beginning in (b"", frames.greeting(), frames.greeting() + frames.ready(b"DEALER"), b"\0"):
@@ -252,7 +252,7 @@ def test_strangers_beyond_the_limit_displace_the_oldest(served: Served, monkeypa
         assert not is_ended(lines[-1])
 
 
-def test_nothing_is_told_before_hello(served: Served) -> None:
+def test_calls_before_hello_are_unauthorized(served: Served) -> None:
     with served.connect(served.near) as db:
         db.kv.put(b"key", b"secret")
     for line in (Link(served.near), Link(served.far, served.public)):
@@ -262,7 +262,7 @@ def test_nothing_is_told_before_hello(served: Served) -> None:
         line.close()
 
 
-def test_a_connection_has_one_session(served: Served) -> None:
+def test_a_second_hello_on_a_connection_is_refused(served: Served) -> None:
     line = Link(served.near)
     for number, status in ((1, "done"), (2, "error")):
         line.send([number, "hello", {"version": 1, "session": bytes(15) + bytes((number,))}])
@@ -298,7 +298,7 @@ def test_a_damaged_value_gets_an_error(served: Served, damaged: bytes) -> None:
 
 # -------------------------------------------------------------------- those who are let in
 
-def test_a_client_that_does_not_read_waits(served: Served) -> None:
+def test_unsent_answers_stay_bounded_while_a_client_does_not_read(served: Served) -> None:
     """It sends many calls at once; their answers are large."""
     count, size = 300, 1 << 20
     line = Link(served.near)
@@ -335,7 +335,7 @@ def test_a_client_that_does_not_read_gets_no_fast_answers(served: Served, is_sea
     line.close()
 
 
-def test_what_is_put_while_the_last_was_sent_is_sent() -> None:
+def test_the_sender_still_watches_for_writes_when_data_is_queued_during_a_flush() -> None:
     """The loop's thread has sent all there was, and another one puts an answer before the loop is told."""
     ours, theirs = socket.socketpair()
 
@@ -363,7 +363,7 @@ def test_what_is_put_while_the_last_was_sent_is_sent() -> None:
         assert sender.has_unsent and told.wants
 
 
-def test_all_ends_with_a_connection_whatever_fails(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_disconnect_releases_locks_even_if_cleanup_fails(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
     """The disk is full, say, when its files are closed."""
     failed = threading.Event()
 
@@ -382,7 +382,7 @@ def test_all_ends_with_a_connection_whatever_fails(served: Served, monkeypatch: 
         until(lambda: len(served.server.sessions._holders) == 1)
 
 
-def test_a_connection_makes_the_server_keep_little(served: Served) -> None:
+def test_cached_texts_downloads_and_cancellations_of_a_connection_are_bounded(served: Served) -> None:
     line = Link(served.near)
     line.send([0, "hello", {"version": 1}])
     assert line.answer(0)[1] == "done"
@@ -444,8 +444,8 @@ def test_a_client_that_sends_too_much_at_once_waits(served: Served) -> None:
 
 # -------------------------------------------------------------------- more than there is room for
 
-def test_without_files_others_are_served_on(served: Served, caplog: pytest.LogCaptureFixture,
-                                            monkeypatch: pytest.MonkeyPatch) -> None:
+def test_accept_is_retried_with_a_pause_when_file_descriptors_run_out(served: Served, caplog: pytest.LogCaptureFixture,
+                                                                      monkeypatch: pytest.MonkeyPatch) -> None:
     """Who wants to connect waits until there are some."""
     monkeypatch.setattr(loop, "REST_S", 0.05)
     listener = next(iter(served.server._listeners.values()))

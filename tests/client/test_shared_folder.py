@@ -54,7 +54,7 @@ def test_programs_that_start_at_one_instant_share_a_server(folder: Path) -> None
     assert [program.returncode for program in programs] == [0, 0, 0] and len(set(answers)) == 1
 
 
-def test_a_program_has_no_server_to_wait_for(folder: Path) -> None:
+def test_the_started_server_is_no_child_of_the_connecting_program(folder: Path) -> None:
     """Else each that has ended would stay in the system's list until the program ends, too."""
     program = """
 import os, sys, phantomdb
@@ -88,7 +88,7 @@ def test_a_killed_server_is_replaced_for_pymongos_client_too(folder: Path) -> No
             assert db.collection("item").find_one() == {"_id": 1}
 
 
-def test_open_and_connect_do_not_mix(folder: Path) -> None:
+def test_open_and_connect_lock_each_other_out_of_a_folder(folder: Path) -> None:
     with phantomdb.open(folder) as db:
         db.sql("CREATE TABLE item (id integer)")
         with pytest.raises(DatabaseLocked, match=f"pid {os.getpid()}"):
@@ -137,7 +137,7 @@ def test_a_child_leaves_its_parents_transaction_alone(folder: Path) -> None:
         assert live.next(10) is not None
 
 
-def test_a_killed_client_leaves_nothing_behind(folder: Path) -> None:
+def test_a_killed_client_is_rolled_back_and_loses_its_locks(folder: Path) -> None:
     program = """
 import sys, phantomdb
 with phantomdb.connect(sys.argv[1]).transaction() as txn:
@@ -207,7 +207,7 @@ def test_open_waits_for_the_server_of_a_killed_program(folder: Path, read_only: 
         assert db.kv.get(b"a") == b"1"
 
 
-def test_programs_come_and_go(folder: Path) -> None:
+def test_concurrent_connects_and_disconnects_lose_no_write(folder: Path) -> None:
     def work(name: int) -> None:
         for number in range(10):
             with phantomdb.connect(folder) as db:
@@ -276,7 +276,7 @@ def test_ctrl_c_does_not_end_a_subscription(folder: Path) -> None:
             assert [change.key for change in keys.next(10).changes] == [b"a"]
 
 
-def test_a_folder_without_sockets_says_so(tmp_path: Path) -> None:
+def test_connect_suggests_a_port_when_it_cannot_make_its_socket(tmp_path: Path) -> None:
     (tmp_path / "node.sock").mkdir()                         # as on a file system that has none
     with pytest.raises(StorageError, match="phantomdb serve --node-port"):
         phantomdb.connect(tmp_path)

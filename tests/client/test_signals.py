@@ -113,7 +113,7 @@ def test_a_signal_stops_a_wait_for_a_lock(db: RemoteDatabase, wait: Callable[[An
     assert db.sql("SELECT n FROM item").scalar() == 1
 
 
-def test_a_load_is_stopped(db: RemoteDatabase, tmp_path: Path) -> None:
+def test_an_interrupted_load_adds_no_rows(db: RemoteDatabase, tmp_path: Path) -> None:
     """All of it or nothing is there."""
     file = tmp_path / "item.csv"
     file.write_text("id,n\n" + "".join([f"{number},{number}\n" for number in range(10, 400_000)]), "utf-8")
@@ -123,7 +123,7 @@ def test_a_load_is_stopped(db: RemoteDatabase, tmp_path: Path) -> None:
     assert db.sql("SELECT count(*) FROM other").scalar() == 0
 
 
-def test_a_handler_makes_calls(db: RemoteDatabase) -> None:
+def test_a_signal_handler_can_run_statements_during_another_call(db: RemoteDatabase) -> None:
     holder, found = db.transaction(), []
     holder.sql("SELECT pg_advisory_xact_lock(1)")
 
@@ -172,7 +172,7 @@ def test_a_value_that_cannot_be_sent_ends_nothing(db: RemoteDatabase) -> None:
     assert db.sql("SELECT n FROM item").scalar() == 5
 
 
-def test_a_handler_closes_the_database(db: RemoteDatabase) -> None:
+def test_close_in_a_signal_handler_ends_the_call_before_the_socket_is_closed(db: RemoteDatabase) -> None:
     """The socket stays until the call that reads it has ended."""
     line, before_end = db._connection().transport.socket, []
 

@@ -83,7 +83,7 @@ def test_what_a_session_holds_ends_with_its_task(served: Served) -> None:
     assert served.ids() == [2]
 
 
-def test_calls_of_one_task_overlap(served: Served) -> None:
+def test_gathered_calls_of_one_task_run_concurrently(served: Served) -> None:
     async def program(db: AsyncDatabase) -> None:
         calls = asyncio.gather(*(db.sql(SLOW) for _ in range(3)))
         await until(lambda: running(db) == 3)

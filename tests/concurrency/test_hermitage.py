@@ -359,7 +359,7 @@ def test_each_level_allows_exactly_its_anomalies(db: phantomdb.Database, name: s
 
 
 @pytest.mark.parametrize("way", WAYS)
-def test_what_is_not_touched_is_not_refused(db: phantomdb.Database, way: str) -> None:
+def test_serializable_transactions_on_disjoint_rows_do_not_conflict(db: phantomdb.Database, way: str) -> None:
     """The other side of it: at serializable, transactions that read and write apart both go through."""
     stage = Stage(db, "serializable", way)
     a, b = stage.actors(2)

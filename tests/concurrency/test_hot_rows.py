@@ -58,7 +58,7 @@ def test_each_waiter_runs_again_once(db: phantomdb.Database, queue: Queue, monke
     assert db.sql("SELECT n FROM t WHERE id = 1").scalar() == 7
 
 
-def test_the_holder_goes_on_with_the_row(db: phantomdb.Database, queue: Queue) -> None:
+def test_a_lock_holder_reuses_its_row_while_another_waits_for_it(db: phantomdb.Database, queue: Queue) -> None:
     first, other = begun(db, ADD), begun(db, "UPDATE t SET n = 10 WHERE id = 2")
     waiting = queue(begun(db), ADD, "COMMIT")
     both = queue(first, "UPDATE t SET n = n + 1", "SELECT * FROM t FOR UPDATE", "COMMIT")

@@ -137,7 +137,7 @@ def test_a_deadlock_ends_with_one_starting_again(tmp_path: Path) -> None:
         assert db.kv.multi_get([b"a", b"b"]) == [b"2", b"2"]
 
 
-def test_waiting_for_a_lock_ends(tmp_path: Path) -> None:
+def test_get_for_update_times_out_while_the_key_is_locked(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db", durability="none", **SMALL) as db:
         holder, waiter = db.transaction(), db.transaction()
         assert holder.kv.get_for_update(b"a") is None

@@ -83,7 +83,7 @@ def crowd() -> Iterator[Crowd]:
 
 
 @LEVELS
-def test_on_conflict_do_update_counts_all(crowd: Crowd, level: Isolation) -> None:
+def test_concurrent_upserts_lose_no_increment(crowd: Crowd, level: Isolation) -> None:
     crowd.sql.execute("CREATE TABLE counter (id integer PRIMARY KEY, name text UNIQUE, n integer)")
 
     def step(session: SqlSession, chooser: random.Random) -> int:
@@ -115,7 +115,7 @@ ORPHANS = ("SELECT c.id FROM child c WHERE c.parent IS NOT NULL "
 
 @LEVELS
 @pytest.mark.parametrize("action", ["CASCADE", "SET NULL", "SET DEFAULT", "RESTRICT"])
-def test_no_child_without_its_parent(crowd: Crowd, action: str, level: Isolation) -> None:
+def test_concurrent_writers_leave_no_orphan_row(crowd: Crowd, action: str, level: Isolation) -> None:
     crowd.sql.execute(f"CREATE TABLE parent (id integer PRIMARY KEY);"
                       f"CREATE TABLE child (id serial PRIMARY KEY, parent integer DEFAULT 0 REFERENCES parent "
                       f"ON DELETE {action} ON UPDATE {action});"

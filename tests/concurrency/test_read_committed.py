@@ -91,7 +91,7 @@ def test_each_statement_sees_what_is_committed_and_its_own_writes(db: phantomdb.
     assert value(one, "SHOW transaction_isolation") == "read committed"
 
 
-def test_others_may_change_definitions_in_between(db: phantomdb.Database, one: SqlSession) -> None:
+def test_a_transaction_sees_ddl_committed_between_its_statements(db: phantomdb.Database, one: SqlSession) -> None:
     one.execute("SELECT * FROM item")
     db.sql("ALTER TABLE item ADD COLUMN more integer DEFAULT 7")
     assert value(one, "SELECT more FROM item WHERE id = 1") == 7
@@ -116,7 +116,7 @@ def test_definitions_wait_for_writers(db: phantomdb.Database, one: SqlSession) -
 # -------------------------------------------------------------------- who waits
 
 @pytest.mark.parametrize("executor", ["auto", "row", "vector"])
-def test_a_change_goes_on_with_the_new_row(one: SqlSession, two: SqlSession, executor: str) -> None:
+def test_a_waiting_update_is_rechecked_against_the_new_row(one: SqlSession, two: SqlSession, executor: str) -> None:
     two.execute(f"SET phantomdb.executor = '{executor}'")
     one.execute("UPDATE item SET n = n + 1, grp = 9 WHERE id IN (1, 2)")
     later = Later(two, "UPDATE item SET n = n + 10 WHERE grp <> 9 OR id = 2 RETURNING id, n")
@@ -125,7 +125,7 @@ def test_a_change_goes_on_with_the_new_row(one: SqlSession, two: SqlSession, exe
     two.execute("COMMIT")
 
 
-def test_after_a_rollback_the_old_row_counts(one: SqlSession, two: SqlSession) -> None:
+def test_a_waiting_update_finds_the_row_after_its_delete_is_rolled_back(one: SqlSession, two: SqlSession) -> None:
     one.execute("DELETE FROM item WHERE id = 1")
     later = Later(two, "UPDATE item SET n = n + 1 WHERE id = 1")
     one.execute("ROLLBACK")
@@ -151,7 +151,7 @@ def test_an_upsert_waits_and_updates(one: SqlSession, two: SqlSession) -> None:
     assert value(two, "SELECT n FROM item WHERE id = 7") == 2
 
 
-def test_parents_stay_and_may_be_changed(db: phantomdb.Database, one: SqlSession, two: SqlSession) -> None:
+def test_a_referenced_row_allows_updates_not_deletes(db: phantomdb.Database, one: SqlSession, two: SqlSession) -> None:
     """Both sides of a foreign key, as PostgreSQL's FOR KEY SHARE has it."""
     one.execute("INSERT INTO part (item) VALUES (1)")
     two.execute("UPDATE item SET n = 1 WHERE id = 1; COMMIT")
@@ -178,7 +178,7 @@ def test_other_levels_are_refused_a_row_that_read_committed_holds(db: phantomdb.
     assert db.sql("SELECT n FROM item WHERE id = 1").scalar() == 2
 
 
-def test_for_update_locks_for_all(db: phantomdb.Database, one: SqlSession, two: SqlSession) -> None:
+def test_for_update_locks_out_other_sessions(db: phantomdb.Database, one: SqlSession, two: SqlSession) -> None:
     assert value(one, "SELECT n FROM item WHERE id = 1 FOR UPDATE") == 0
     with pytest.raises(e.LockNotAvailable):
         SqlSession(db.session()).execute("SELECT * FROM item WHERE id = 1 FOR UPDATE NOWAIT")
@@ -250,7 +250,7 @@ def test_a_large_load_gives_way(db: phantomdb.Database, one: SqlSession, monkeyp
 
 # -------------------------------------------------------------------- the end
 
-def test_savepoints_and_errors_take_back_what_is_theirs(db: phantomdb.Database, one: SqlSession) -> None:
+def test_rollback_to_a_savepoint_after_an_error_keeps_earlier_writes(db: phantomdb.Database, one: SqlSession) -> None:
     one.execute("UPDATE item SET n = 1 WHERE id = 1; SAVEPOINT s; UPDATE item SET n = 2 WHERE id IN (1, 2)")
     with pytest.raises(e.UniqueViolation):
         one.execute("INSERT INTO item VALUES (3, 1)")
@@ -294,7 +294,7 @@ def test_a_savepoint_keeps_a_lock_that_was_taken_again(one: SqlSession, two: Sql
     assert waiting.end().scalar() == 11
 
 
-def test_handlers_and_savepoints_of_the_program_release_locks(db: phantomdb.Database, two: SqlSession) -> None:
+def test_savepoint_blocks_and_exception_handlers_release_locks(db: phantomdb.Database, two: SqlSession) -> None:
     with db.transaction(isolation="read committed") as txn:
         with pytest.raises(KeyError), txn.savepoint():
             txn.sql("UPDATE item SET n = 1 WHERE id = 1")
@@ -372,7 +372,7 @@ CHANGES = (
 
 
 @pytest.mark.parametrize("durability", ["none", "commit"])
-def test_nothing_is_lost_and_nobody_is_refused(durability: Any) -> None:
+def test_concurrent_increments_at_read_committed_all_commit_and_all_count(durability: Any) -> None:
     """Counters, by all kinds of changes, beside writers at the other levels, which have to run again at times."""
     counts: list[int] = []
 

@@ -51,7 +51,7 @@ def test_the_checker_refuses_bad_histories(history: list[Transaction], final: di
         check_history(history, final)
 
 
-def test_a_cycle_is_found_and_a_web_without_one_is_not() -> None:
+def test_find_cycle_returns_a_cycle_or_none_for_an_acyclic_graph() -> None:
     assert find_cycle({1: {2}, 2: {3}, 3: {4, 2}, 4: set()}) == [2, 3]
     assert find_cycle({n: set(range(n + 1, 30)) for n in range(30)}) is None
 
@@ -311,7 +311,7 @@ def test_snapshot_isolation_refuses_writes_that_meet_as_ranges(db: phantomdb.Dat
     outside.commit()
 
 
-def test_what_only_read_never_conflicts(db: phantomdb.Database, settle: Callable[[], None]) -> None:
+def test_a_read_only_transaction_never_conflicts(db: phantomdb.Database, settle: Callable[[], None]) -> None:
     db.kv.write([(b"a", b"1"), (b"b", b"1")])
     txn = db.transaction()
     assert txn.kv.get(b"a") == b"1"

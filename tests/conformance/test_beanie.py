@@ -62,5 +62,5 @@ async def work(folder: Path) -> None:
     await client.close()
 
 
-def test_beanie_does_its_ordinary_work(tmp_path: Path) -> None:
+def test_beanie_inserts_queries_updates_and_rolls_back_documents(tmp_path: Path) -> None:
     asyncio.run(work(tmp_path / "db"))

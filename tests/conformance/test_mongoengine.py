@@ -96,7 +96,7 @@ def test_declared_indexes_are_made_and_enforced() -> None:
     assert sorted(Author._get_collection().index_information()) == ["_id_", "name_1", "tags_1"]
 
 
-def test_queries_are_counted() -> None:
+def test_query_counter_counts_two_queries_for_select_related() -> None:
     with query_counter() as count:
         assert count == 0
         assert [post.author.name for post in Post.objects.select_related()][:2] == ["Ada", "Bob"]

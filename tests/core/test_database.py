@@ -349,7 +349,7 @@ def test_repr_names_the_folder(opened: Opener, tmp_path: Path) -> None:
     assert db.path == str(tmp_path / "db")
 
 
-def test_a_failed_open_has_a_repr_and_no_loose_ends(tmp_path: Path) -> None:
+def test_a_failed_open_raises_and_an_unopened_database_can_be_deleted(tmp_path: Path) -> None:
     with pytest.raises(FileMissing):
         phantomdb.open(tmp_path / "none", create=False)
     database = phantomdb.Database.__new__(phantomdb.Database)
@@ -381,7 +381,7 @@ def test_a_path_of_another_type_is_a_type_error(wrong: Any) -> None:
         phantomdb.open(wrong)
 
 
-def test_paths_of_every_kind_are_opened(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, small: dict[str, Any]) -> None:
+def test_relative_paths_survive_a_chdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, small: dict[str, Any]) -> None:
     monkeypatch.chdir(tmp_path)
     for path in ("plain", Path("object"), "with space", "with-ümläut"):
         with phantomdb.open(path, **small) as db:
@@ -495,7 +495,7 @@ def test_a_forked_child_is_refused_and_does_no_harm(opened: Opener) -> None:
 
 
 @pytest.mark.parametrize("ending", ["", "sys.exit(0)", "del db", "gc.collect()", "db.close()", "snapshot.close()"])
-def test_a_child_that_closes_nothing_leaves_no_trace(tmp_path: Path, ending: str) -> None:
+def test_a_process_that_exits_with_open_handles_keeps_its_data(tmp_path: Path, ending: str) -> None:
     script = f"""
         import gc, sys, threading
         import phantomdb
@@ -517,7 +517,7 @@ def test_a_child_that_closes_nothing_leaves_no_trace(tmp_path: Path, ending: str
         assert len(list(db.kv.scan())) == 3000
 
 
-def test_a_database_nobody_holds_lets_go_of_its_folder(tmp_path: Path, small: dict[str, Any]) -> None:
+def test_a_garbage_collected_database_unlocks_its_folder(tmp_path: Path, small: dict[str, Any]) -> None:
     for number in range(3):
         db = phantomdb.open(tmp_path / "db", **small)
         db.kv.put(b"%d" % number, b"x")
@@ -531,7 +531,7 @@ def test_a_database_nobody_holds_lets_go_of_its_folder(tmp_path: Path, small: di
         assert len(list(db.kv.scan())) == 3
 
 
-def test_keyboard_interrupts_are_heard(tmp_path: Path) -> None:
+def test_sigint_interrupts_a_waiting_feed(tmp_path: Path) -> None:
     script = f"""
         import os, signal, threading, time
         import phantomdb
@@ -549,7 +549,7 @@ def test_keyboard_interrupts_are_heard(tmp_path: Path) -> None:
 # ---------------------------------------------------------------- figures
 
 
-def test_stats_have_their_keys(db: phantomdb.Database) -> None:
+def test_stats_report_their_keys_with_current_values(db: phantomdb.Database) -> None:
     db.kv.write([(b"%04d" % number, b"v" * 100) for number in range(1000)])
     db.compact()
     stats = db.stats()
@@ -612,7 +612,7 @@ def test_each_database_in_memory_is_new_and_has_no_files(tmp_path: Path, monkeyp
     assert not list(tmp_path.iterdir())
 
 
-def test_tables_leave_files_for_the_program(tmp_path: Path) -> None:
+def test_open_tables_leave_file_descriptors_for_the_program(tmp_path: Path) -> None:
     """As many tables as the process may have files open."""
     script = f"""
         import os, resource, phantomdb

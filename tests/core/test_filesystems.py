@@ -39,7 +39,7 @@ def durable(disk: FileSystemLike, path: str, data: bytes) -> None:
 
 # ---- what a crash keeps
 
-def test_file_needs_both_syncs() -> None:
+def test_a_file_survives_a_crash_only_after_sync_and_sync_dir() -> None:
     disk = MemoryFileSystem()
     write(disk, "/a", b"data", sync=False)
     assert not disk.crash_image("lost").exists("/a")
@@ -54,14 +54,14 @@ def test_file_needs_both_syncs() -> None:
     assert read(disk.crash_image("kept"), "/a") == b"DAt"
 
 
-def test_name_needs_sync_dir_though_data_is_synced() -> None:
+def test_a_synced_file_is_lost_without_sync_dir() -> None:
     disk = MemoryFileSystem()
     write(disk, "/a", b"data")
     assert not disk.crash_image("lost").exists("/a")
     assert read(disk.crash_image("kept"), "/a") == b"data"
 
 
-def test_folder_needs_sync_dir_of_its_parent() -> None:
+def test_a_new_folder_is_lost_without_sync_dir_of_its_parent() -> None:
     disk = MemoryFileSystem()
     disk.make_dir("/folder")
     write(disk, "/folder/a", b"data")
@@ -71,7 +71,7 @@ def test_folder_needs_sync_dir_of_its_parent() -> None:
     assert read(disk.crash_image("lost"), "/folder/a") == b"data"
 
 
-def test_unlink_and_rename_come_back_without_sync_dir() -> None:
+def test_a_crash_undoes_unlink_and_rename_without_sync_dir() -> None:
     disk = MemoryFileSystem()
     durable(disk, "/a", b"A")
     durable(disk, "/b", b"B")
@@ -86,7 +86,7 @@ def test_unlink_and_rename_come_back_without_sync_dir() -> None:
     assert disk.crash_image("lost").list_dir("/") == []
 
 
-def test_rename_between_folders_brings_its_past_along() -> None:
+def test_syncing_the_target_folder_makes_a_rename_durable() -> None:
     disk = MemoryFileSystem()
     disk.make_dir("/x")
     disk.make_dir("/y")
@@ -102,7 +102,7 @@ def test_rename_between_folders_brings_its_past_along() -> None:
         assert disk.crash_image("torn", seed).list_dir("/x") in ([], ["other"])
 
 
-def test_torn_keeps_a_prefix_of_the_names() -> None:
+def test_a_torn_image_keeps_a_prefix_of_the_folder_operations() -> None:
     disk = MemoryFileSystem()
     for name in "abcd":
         write(disk, f"/{name}", b"")
@@ -128,7 +128,7 @@ def test_a_torn_image_mixes_old_and_new_sectors() -> None:
     assert len(mixes) > 40
 
 
-def test_torn_size_lies_between() -> None:
+def test_a_torn_file_has_a_size_between_the_synced_and_the_written_one() -> None:
     disk = MemoryFileSystem()
     durable(disk, "/a", b"x" * 1000)
     file = disk.open("/a", WRITE)
@@ -203,7 +203,7 @@ def test_hard_links_stay_one_file() -> None:
         assert read(image, "/b") == b"Xata"
 
 
-def test_locks_do_not_survive() -> None:
+def test_a_crash_image_has_no_locks() -> None:
     disk = MemoryFileSystem()
     disk.lock("/LOCK")
     with pytest.raises(errors.DatabaseLocked):
@@ -464,7 +464,7 @@ def test_flip_bit_changes_one_durable_bit() -> None:
         disk.flip_bit("/a", 3)
 
 
-def test_threads_share_the_disk_safely() -> None:
+def test_concurrent_threads_lose_no_file_or_operation() -> None:
     disk = MemoryFileSystem()
 
     def work(number: int) -> None:

@@ -36,7 +36,7 @@ def damage(folder: Path) -> None:
     table.write_bytes(data)
 
 
-def test_files_of_others_stay(tmp_path: Path) -> None:
+def test_compaction_repair_and_checkpoint_leave_foreign_files_alone(tmp_path: Path) -> None:
     are_there = put(tmp_path, OTHERS)
     for number in range(3):
         with phantomdb.open(tmp_path) as db:
@@ -106,7 +106,7 @@ def test_a_failed_checkpoint_removes_only_its_own_files() -> None:
         assert disk.list_dir("/copy") == []
 
 
-def test_export_leaves_its_neighbours(tmp_path: Path) -> None:
+def test_export_writes_through_symlinks_and_pipes_and_spares_other_files(tmp_path: Path) -> None:
     are_there = put(tmp_path, ["item.csv.part", "item.csv.tmp"])
     (tmp_path / "real.csv").write_text("old")
     os.chmod(tmp_path / "real.csv", 0o600)
@@ -136,7 +136,7 @@ os.kill(os.getpid(), signal.SIGKILL)
 """
 
 
-def test_temporary_files_of_a_killed_program_go(tmp_path: Path) -> None:
+def test_open_removes_only_the_temporary_folders_of_dead_programs(tmp_path: Path) -> None:
     temporary = tmp_path / "tmp"
     (temporary / "phantomdb-notes").mkdir(parents=True)                  # somebody else's
     alive = TemporaryFolder(str(temporary))

@@ -50,7 +50,7 @@ def test_opening_again_shares_the_database(tmp_path: Path) -> None:
     assert is_free(tmp_path / "db")
 
 
-def test_options_are_those_of_the_first(tmp_path: Path) -> None:
+def test_a_second_open_with_different_options_is_refused(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path, durability="none"):
         phantomdb.open(tmp_path).close()
         phantomdb.open(tmp_path, durability="none", create=False).close()
@@ -73,7 +73,7 @@ def test_a_database_is_closed_when_nothing_refers_to_it(tmp_path: Path) -> None:
     assert phantomdb.open(tmp_path).collection("thing").find_one({}, {"_id": 0}) == {"a": 1}
 
 
-def test_databases_in_memory_are_shared_only_when_meant() -> None:
+def test_in_memory_databases_are_shared_only_by_name() -> None:
     with phantomdb.open(":memory:") as one, phantomdb.open(":memory:") as other:
         one.kv.put(b"a", b"1")
         assert other.kv.get(b"a") is None
@@ -118,7 +118,7 @@ def test_a_removed_or_replaced_folder_is_opened_anew(tmp_path: Path) -> None:
         assert old.kv.get(b"a") == b"3"
 
 
-def test_a_forked_child_ends_well(tmp_path: Path) -> None:
+def test_a_child_forked_during_a_duckdb_query_exits_without_errors(tmp_path: Path) -> None:
     """As a worker of a web server does that loaded the application before it forked."""
     program = """
 import os, sys

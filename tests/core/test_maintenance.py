@@ -115,7 +115,7 @@ def test_a_checkpoint_never_overwrites() -> None:
 
 
 @PARTITIONS
-def test_checkpoints_cut_between_batches(partitions: int) -> None:
+def test_a_checkpoint_during_writes_holds_only_whole_batches(partitions: int) -> None:
     """A batch over several partitions is in the copy whole or not at all, and so is everything before it."""
     disk = MemoryFileSystem()
     stop = threading.Event()
@@ -184,7 +184,7 @@ def test_a_crash_leaves_a_whole_copy_or_none(partitions: int) -> None:
 
 @pytest.mark.long
 @PARTITIONS
-def test_long_a_crash_leaves_a_whole_copy_or_none(partitions: int) -> None:
+def test_a_crash_at_every_step_of_a_checkpoint_leaves_a_whole_copy_or_none(partitions: int) -> None:
     checkpoint_crashes(partitions, 1)
 
 
@@ -232,7 +232,7 @@ def test_an_open_database_is_verified_while_it_is_written(partitions: int) -> No
         assert db.verify()["tables"] == sum(1 for _ in db.store.tree.tables())
 
 
-def test_who_has_it_open_is_told() -> None:
+def test_verify_and_repair_refuse_a_database_that_is_open() -> None:
     disk, _ = build()
     with opened(disk):
         for work in (verify, repair):
@@ -274,7 +274,7 @@ def test_damage_in_each_kind_of_file_is_named() -> None:
         assert caught.value.path == f"/db/{name}"
 
 
-def test_problems_are_collected() -> None:
+def test_verify_collects_the_problems_of_all_damaged_files() -> None:
     disk, _ = build()
     disk.flip_bit(f"/db/{files_of(disk, '.table')[0]}", 500)
     disk.flip_bit(f"/db/{files_of(disk, '.values')[0]}", 0)

@@ -38,7 +38,7 @@ def test_rows_that_have_expired_since_are_there_in_the_past() -> None:
 
 
 @pytest.mark.parametrize("look", ["count_documents", "find_one", "update_one", "aggregate"])
-def test_that_a_collection_does_not_exist_counts_as_read(look: str) -> None:
+def test_reading_a_missing_collection_conflicts_with_its_creation(look: str) -> None:
     arguments = {"update_one": ({}, {"$set": {"a": 1}}), "aggregate": ([{"$match": {}}],)}.get(look, ({},))
     with phantomdb.open(":memory:") as db:
         one, other = db.transaction(), db.transaction()
@@ -51,7 +51,7 @@ def test_that_a_collection_does_not_exist_counts_as_read(look: str) -> None:
             one.commit()
 
 
-def test_the_past_has_the_definitions_of_then() -> None:
+def test_as_of_reads_use_the_definitions_of_that_time() -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE item (id integer PRIMARY KEY, price integer)")
         db.sql("CREATE TABLE old (id integer PRIMARY KEY, name text)")
@@ -87,7 +87,7 @@ def test_the_past_has_the_definitions_of_then() -> None:
     ("CREATE TABLE copy AS SELECT id FROM item AS OF SYSTEM TIME '{}'", "copy"),
     ("SELECT id INTO copy FROM item AS OF SYSTEM TIME '{}'", "copy"),
     ("CREATE VIEW past AS SELECT id FROM item AS OF SYSTEM TIME '{}'", "past")])
-def test_the_moment_counts_in_definitions(text: str, shown: str) -> None:
+def test_create_table_as_and_views_obey_as_of_system_time(text: str, shown: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE item (id integer)")
         db.sql("INSERT INTO item VALUES (1)")
@@ -100,7 +100,7 @@ def test_the_moment_counts_in_definitions(text: str, shown: str) -> None:
 
 
 @pytest.mark.parametrize("type_name", ["timestamptz", "timestamp", "date"])
-def test_infinity_never_expires_and_its_opposite_at_once(type_name: str) -> None:
+def test_infinity_never_expires_and_minus_infinity_expires_at_once(type_name: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql(f"CREATE TABLE login (id integer PRIMARY KEY, seen {type_name})")
         db.sql("CREATE INDEX ON login (seen) WITH (expire_after = '1 hour')")

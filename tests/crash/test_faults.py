@@ -223,7 +223,7 @@ def test_a_full_disk_refuses_writes_until_there_is_space(durability: str, value_
     db.close()
 
 
-def test_reading_fails_and_goes_on() -> None:
+def test_read_errors_are_raised_and_reads_succeed_once_the_disk_is_healed() -> None:
     disk = FaultyFileSystem(MemoryFileSystem())
     options = {**SMALL, "value_threshold_bytes": 64, "block_cache_bytes": 0}
     with phantomdb.open(ROOT, file_system=disk, **options) as db:

@@ -177,7 +177,7 @@ def test_many_power_cuts_leave_one_history(first: int) -> None:
         test_a_power_cut_leaves_one_history(seed)
 
 
-def test_flipped_bits_are_noticed_or_of_no_account() -> None:
+def test_a_flipped_bit_is_harmless_or_raises_an_error_that_names_the_file() -> None:
     """In what was cut off nothing counts; in the rest an error names the file, unless it is the last entry."""
     life = Life(3)
     for _ in range(4):

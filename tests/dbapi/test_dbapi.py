@@ -101,7 +101,7 @@ def test_a_database_that_is_open_stays_open(tmp_path: Path) -> None:
         assert database.sql("SELECT 1").scalar() == 1
 
 
-def test_connect_refuses_what_is_not_there(tmp_path: Path) -> None:
+def test_connect_refuses_an_unknown_database_isolation_level_or_folder(tmp_path: Path) -> None:
     with pytest.raises(dbapi.ProgrammingError, match='database "other"'):
         dbapi.connect(tmp_path / "db", name="other")
     with pytest.raises(dbapi.InterfaceError, match="isolation"):
@@ -171,7 +171,7 @@ def test_autocommit_opens_no_transaction(connection: dbapi.Connection) -> None:
     assert count(connection) == 2 and connection.in_transaction
 
 
-def test_begin_and_commit_work_as_statements(connection: dbapi.Connection) -> None:
+def test_begin_commit_and_rollback_as_sql_text_control_the_transaction(connection: dbapi.Connection) -> None:
     connection.autocommit = True
     connection.execute("BEGIN")
     connection.execute("INSERT INTO item VALUES (1, 'a', 1)")
@@ -219,7 +219,7 @@ def test_another_thread_interrupts_a_statement(connection: dbapi.Connection) -> 
     assert connection.execute("SELECT 1").fetchall() == [(1,)]
 
 
-def test_a_connection_is_dropped_without_closing(tmp_path: Path) -> None:
+def test_the_folder_can_be_opened_after_a_connection_is_dropped_unclosed(tmp_path: Path) -> None:
     dbapi.connect(tmp_path / "db")
     phantomdb.open(tmp_path / "db").close()
 
@@ -288,7 +288,7 @@ def test_fetching_without_a_result_is_refused(connection: dbapi.Connection) -> N
         cursor.fetchall()
 
 
-def test_a_closed_cursor_refuses(connection: dbapi.Connection) -> None:
+def test_a_closed_cursor_raises_interface_error(connection: dbapi.Connection) -> None:
     with connection.cursor() as cursor:
         cursor.execute("SELECT 1")
     cursor.close()
@@ -313,7 +313,7 @@ def test_missing_parameters_are_refused(connection: dbapi.Connection) -> None:
         connection.rollback()
 
 
-def test_values_go_in_and_come_out(connection: dbapi.Connection) -> None:
+def test_a_parameter_of_each_type_is_selected_back_unchanged(connection: dbapi.Connection) -> None:
     moment = datetime.datetime(2024, 2, 29, 1, 2, 3, 4)
     for value in (1, -2**40, 1.5, "ä", b"\x00\xff", Decimal("1.50"), None, True, moment, moment.date(), moment.time(),
                   moment.replace(tzinfo=datetime.UTC)):
@@ -405,7 +405,7 @@ def test_executemany_is_all_or_nothing(connection: dbapi.Connection, last: Any) 
     assert count(connection) == 0 and not connection.in_transaction
 
 
-def test_executemany_is_for_changes(connection: dbapi.Connection) -> None:
+def test_executemany_refuses_a_select(connection: dbapi.Connection) -> None:
     with pytest.raises(dbapi.ProgrammingError, match="INSERT, UPDATE"):
         connection.executemany("SELECT ?", [(1,)])
 

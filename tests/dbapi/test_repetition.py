@@ -49,7 +49,7 @@ BUMP = "UPDATE item SET n = n + 1 WHERE id = 1"
 @pytest.mark.parametrize("statements", [
     [BUMP], ["SELECT id FROM item WHERE id = 1", BUMP], ["SAVEPOINT a", BUMP, "ROLLBACK TO a", BUMP, "RELEASE a"],
     ["INSERT INTO item VALUES (3, 0)", BUMP, "DELETE FROM item WHERE id = 3"]])
-def test_a_transaction_that_would_have_given_the_same_is_repeated(pair: Pair, statements: list[str]) -> None:
+def test_a_conflicting_transaction_with_unchanged_results_is_repeated(pair: Pair, statements: list[str]) -> None:
     one, two = pair
     for statement in statements:
         one.execute(statement).fetchall() if statement.startswith("SELECT") else one.execute(statement)
@@ -69,7 +69,7 @@ def test_many_rows_of_parameters_are_repeated(pair: Pair) -> None:
 @pytest.mark.parametrize("statement", [
     "SELECT n FROM item WHERE id = 1", "UPDATE item SET n = n + 1 WHERE id = 1 RETURNING n", "SELECT sum(n) FROM item",
     "UPDATE item SET n = 5 WHERE n < 10", "CREATE TABLE other (id integer)"])
-def test_what_the_program_may_have_decided_by_is_a_conflict(pair: Pair, statement: str) -> None:
+def test_a_transaction_whose_results_would_differ_conflicts_instead_of_repeating(pair: Pair, statement: str) -> None:
     """Nothing is lost: it would be, if the number that the program has computed were written."""
     one, two = pair
     one.execute(statement)
@@ -81,7 +81,7 @@ def test_what_the_program_may_have_decided_by_is_a_conflict(pair: Pair, statemen
     assert rows(one) == [(1, 10), (2, 0)]
 
 
-def test_without_being_asked_nothing_is_repeated(pair: Pair) -> None:
+def test_a_conflicting_transaction_is_not_repeated_by_default(pair: Pair) -> None:
     one, two = pair
     two.execute(BUMP)
     change(one)
@@ -89,7 +89,7 @@ def test_without_being_asked_nothing_is_repeated(pair: Pair) -> None:
         two.commit()
 
 
-def test_an_error_is_no_reason_to_begin_anew(pair: Pair) -> None:
+def test_a_transaction_that_failed_with_an_error_is_not_repeated(pair: Pair) -> None:
     one, two = pair
     one.execute(BUMP)
     with pytest.raises(dbapi.IntegrityError):

@@ -105,7 +105,7 @@ class Person:
         self.browser.wait(text, lambda: text in self._browser.text())
 
 
-def test_two_people_share_notes(application: Application, tmp_path: Path) -> None:
+def test_notes_shared_in_the_browser_reach_only_their_recipient(application: Application, tmp_path: Path) -> None:
     browser = Browser(application.page, tmp_path / "chromium")
     try:
         ada, bob = Person(browser, "Ada"), Person(browser, "Bob")
@@ -144,7 +144,7 @@ def test_two_people_share_notes(application: Application, tmp_path: Path) -> Non
         browser.driver.quit()
 
 
-def test_the_rules_hold_without_the_page(application: Application) -> None:
+def test_direct_graphql_requests_cannot_reach_the_notes_of_others(application: Application) -> None:
     def ask(token: str | None, query: str, **variables: Any) -> Any:
         answer = httpx.post(application.graphql, json={"query": query, "variables": variables}, timeout=PATIENCE_S,
                             headers={"authorization": f"Bearer {token}"} if token else {}).json()

@@ -131,7 +131,7 @@ def answer_of(call: Callable[..., Any], *arguments: Any) -> Any:
         return "error"
 
 
-def test_the_client_redis_py_works(client: Any) -> None:
+def test_redis_py_sets_expires_scans_and_runs_transactions(client: Any) -> None:
     assert client.set("greeting", b"\x00\r\nhello") and client.get("greeting") == b"\x00\r\nhello"
     assert client.set("greeting", "x", nx=True) is None and client.set("short", "x", px=30)
     assert client.expire("greeting", 100) and 98 <= client.ttl("greeting") <= 100
@@ -158,7 +158,7 @@ def test_the_client_redis_py_works(client: Any) -> None:
     assert client.mget("sum", "count", "short") == [b"40", b"40", None]
 
 
-def test_requests_come_in_any_pieces(package: Path, database: Database) -> None:
+def test_requests_sent_byte_by_byte_are_answered(package: Path, database: Database) -> None:
     from phantomdb_redis import Connection
     client = Connection(lambda _key: database.session())
     sent = b"*1\r\n$4\r\nPING\r\n*2\r\n$4\r\nPING\r\n$2\r\n\r\n\r\n"
@@ -190,7 +190,7 @@ def test_requests_are_parsed_in_any_pieces(port: int, sent: bytes, answer: bytes
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_the_client_redis_cli_works(port: int) -> None:
+def test_redis_cli_gets_the_expected_replies(port: int) -> None:
     program = shutil.which("redis-cli")
     assert program, "apt-get install redis-tools"
 
@@ -216,7 +216,7 @@ def test_the_package_installs(tmp_path: Path) -> None:
     assert done.stdout == "True\n"
 
 
-def test_a_connection_ends_with_its_key(package: Path, tmp_path: Path) -> None:
+def test_removing_a_key_closes_its_connections(package: Path, tmp_path: Path) -> None:
     from redis import Redis
     from redis.exceptions import ConnectionError as Gone
     leaver, stayer = (keys.add(tmp_path, name, Role.ADMIN) for name in ("leaver", "stayer"))

@@ -74,7 +74,7 @@ def follow_result(copy: list[Any], live: Any) -> None:
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_a_copy_is_the_original(seed: int) -> None:
+def test_replaying_streams_feeds_and_live_queries_reproduces_the_collection(seed: int) -> None:
     choose, files = random.Random(seed), MemoryFileSystem()
     db = phantomdb.open("/db", file_system=files, retention_s=3600, durability="none")
     cups = db.collection("cup")

@@ -198,7 +198,7 @@ def require_a_good_part(counts: Counter[str]) -> None:
 
 
 @pytest.mark.parametrize("is_portable", [True, False], ids=["beside-duckdb", "own-types"])
-def test_executors_agree(ways: Ways, is_portable: bool) -> None:
+def test_random_queries_give_the_same_rows_in_all_executors(ways: Ways, is_portable: bool) -> None:
     ways.counts.clear()
 
     @settings(max_examples=15)

@@ -296,7 +296,7 @@ def _storable(type_: Type) -> str | None:
 
 
 @pytest.mark.parametrize("resolved", cases())
-def test_python_and_duckdb_agree(resolved: Resolved, vector: Vector) -> None:
+def test_each_function_gives_the_same_result_in_python_and_duckdb(resolved: Resolved, vector: Vector) -> None:
     types = resolved.arguments
 
     @settings(max_examples=EXAMPLES, deadline=None, database=None)
@@ -331,8 +331,8 @@ LITERALS = [
 @pytest.mark.parametrize("zone", ["UTC", "Europe/Berlin"])
 @pytest.mark.parametrize(("name", "types", "constant", "place"), [
     pytest.param(*case, id=f"{case[0]}({', '.join(map(str, case[1]))}) {case[2]}") for case in LITERALS])
-def test_forms_of_literals_agree(name: str, types: tuple[Type, ...], constant: Any, place: int, zone: str,
-                                 vector: Vector) -> None:
+def test_calls_with_literals_agree_in_duckdb(name: str, types: tuple[Type, ...], constant: Any, place: int, zone: str,
+                                             vector: Vector) -> None:
     """Units, templates and numbers of digits that are known when the form is written, in two zones."""
     resolved = registry.resolve(name, types)
     statement_context = replace(NOW, timezone=zone)
@@ -361,7 +361,7 @@ EDGES = st.one_of(_MOMENTS, st.datetimes(datetime.datetime(2024, 3, 31), datetim
 @pytest.mark.parametrize("zone", ["UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe"])
 @pytest.mark.parametrize(("source", "target"), [
     (TIMESTAMPTZ, TIMESTAMP), (TIMESTAMPTZ, DATE), (TIMESTAMPTZ, TIME), (TIMESTAMPTZ, TEXT), (TIMESTAMP, TIMESTAMPTZ)])
-def test_clocks_of_zones_agree(source: Type, target: Type, zone: str, vector: Vector) -> None:
+def test_zone_casts_agree_in_python_and_duckdb(source: Type, target: Type, zone: str, vector: Vector) -> None:
     """Moments on whichever side of a change of the clock; what leaves the years 1 to 9999 is an error."""
     statement_context = replace(NOW, timezone=zone)
 
@@ -398,7 +398,7 @@ def cast_cases() -> list[Any]:
 
 
 @pytest.mark.parametrize(("source", "target", "is_explicit"), cast_cases())
-def test_casts_agree(source: Type, target: Type, is_explicit: bool, vector: Vector) -> None:
+def test_casts_agree_in_python_and_duckdb(source: Type, target: Type, is_explicit: bool, vector: Vector) -> None:
     @settings(max_examples=EXAMPLES, deadline=None, database=None)
     @given(st.lists(st.tuples(values_of(source)), min_size=1, max_size=ROWS_MAX))
     def run(rows: list[tuple[Any, ...]]) -> None:

@@ -181,7 +181,7 @@ def test_indexes_agree_with_rows(steps: list[Step]) -> None:
 @pytest.mark.long
 @settings(max_examples=1500)
 @given(st.lists(STEPS, min_size=10, max_size=60))
-def test_long_indexes_agree_with_rows(steps: list[Step]) -> None:
+def test_indexes_agree_with_rows_after_many_random_histories(steps: list[Step]) -> None:
     play(steps)
 
 
@@ -204,7 +204,7 @@ def test_verify_counts_all_rows_and_entries(machine: Machine) -> None:
 
 @pytest.mark.parametrize("name", sorted(INDEXES))
 @pytest.mark.parametrize("damage", ["missing", "other row", "one too many"])
-def test_a_disagreement_is_found(machine: Machine, name: str, damage: str) -> None:
+def test_verify_names_an_index_with_a_missing_wrong_or_extra_entry(machine: Machine, name: str, damage: str) -> None:
     with machine.transaction() as rows:
         table, = (item for item in rows.catalog.objects.values() if getattr(item, "name", "") == "t")
         index, = (layout for layout in rows.layout(table.id).indexes if layout.index.name == name)

@@ -147,7 +147,7 @@ def test_any_language_sees_what_the_others_did(db: phantomdb.Database, table: st
 
 
 @pytest.mark.parametrize("table", ["people", "member"])
-def test_each_language_refuses_in_its_way(db: phantomdb.Database, table: str) -> None:
+def test_a_violation_raises_each_languages_error_and_undoes_only_its_call(db: phantomdb.Database, table: str) -> None:
     """A constraint that is broken undoes the call alone; the transaction goes on."""
     with db.transaction() as txn:
         txn.sql(f"DELETE FROM {table}")

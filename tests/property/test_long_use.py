@@ -188,5 +188,5 @@ def test_answers_do_not_depend_on_what_was_asked_before(seed: int) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(100, 120))
-def test_long_answers_do_not_depend_on_what_was_asked_before(seed: int) -> None:
+def test_answers_do_not_depend_on_earlier_queries_in_long_runs(seed: int) -> None:
     compare(seed, 50_000, 20)

@@ -51,7 +51,7 @@ def test_histories_that_once_failed_equal_the_model(name: str, options: dict[str
 
 @settings(max_examples=40)
 @given(OPERATIONS, OPTIONS)
-def test_every_answer_is_the_models(operations: list[Operation], options: dict[str, Any]) -> None:
+def test_answers_on_a_real_disk_equal_the_model(operations: list[Operation], options: dict[str, Any]) -> None:
     run_on_disk(operations, options)
 
 

@@ -217,7 +217,7 @@ def test_known_statements_are_answered_in_their_order() -> None:
 @pytest.mark.parametrize("call", [
     [1, "run", 4, [1]], [1, "run", 3, {"a": 1}], [1, "run", [3], [1]], [1, "run", 3], [1, "run", 3, [1], 2],
     [1, "sql", "x", []], [1, "run", 3, ["fail"]], [1, "run", 3, ["other"]], {"a": 1}, 5, [1, "runs", 3, [1]]], ids=str)
-def test_other_calls_are_left_for_the_usual_way(call: Any) -> None:
+def test_calls_that_the_fast_path_cannot_answer_are_left_to_the_general_path(call: Any) -> None:
     first, message = frames.message(packed([0, "run", 3, []])), frames.message(packed(call))
     with Server() as server:
         assert server.serve(first + message + first) == 2 * len(first) + len(message)

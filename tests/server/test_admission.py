@@ -228,7 +228,7 @@ def test_a_text_that_has_committed_is_not_to_be_sent_again(serve: Serve) -> None
         assert db.sql("TABLE once").fetchall() == [(2,)]
 
 
-def test_the_protocols_share_a_limit(serve: Serve) -> None:
+def test_the_transaction_limit_is_shared_by_all_protocols(serve: Serve) -> None:
     server = serve(transactions_max=2)
     server.client(Node).begin()
     server.client(Mongo).begin()

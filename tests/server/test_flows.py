@@ -54,7 +54,7 @@ def test_pages_are_of_one_snapshot(client: Client) -> None:
     assert [row[0] for page in (first, *rest) for row in page] == list(range(1, ROWS + 1))
 
 
-def test_a_page_that_was_lost_can_be_had_again(client: Client) -> None:
+def test_the_latest_page_can_be_fetched_again(client: Client) -> None:
     address = client.sql("SELECT n FROM number", limit=10)["next"]
     once, again = client.get(address), client.get(address)
     assert once.status_code == 200 and once.content == again.content
@@ -63,12 +63,12 @@ def test_a_page_that_was_lost_can_be_had_again(client: Client) -> None:
     assert client.get(address).status_code == 404
 
 
-def test_pages_have_bytes_at_most(client: Client) -> None:
+def test_pages_of_wide_rows_are_cut_by_size(client: Client) -> None:
     found = list(pages(client, "SELECT repeat('x', 100000) FROM number WHERE n <= 50", 1000))
     assert sum(map(len, found)) == 50 and 5 <= len(found) <= 10
 
 
-def test_results_that_nobody_reads_on_make_room(client: Client) -> None:
+def test_the_oldest_unread_results_are_evicted(client: Client) -> None:
     addresses = [client.sql("SELECT n FROM number", limit=5)["next"] for _ in range(10)]
     assert client.get(addresses[0]).status_code == 404 and client.get(addresses[-1]).status_code == 200
     assert len(client.service.flows) <= 4
@@ -89,7 +89,7 @@ def test_each_streamed_format_has_all_rows(client: Client, kind: str) -> None:
     assert found == [(n, f"x{n}") for n in range(1, ROWS + 1)]
 
 
-def test_a_stream_fails_before_or_in_the_middle(client: Client) -> None:
+def test_a_failing_stream_gets_an_error_status_or_is_cut_off(client: Client) -> None:
     headers = {"accept": "application/x-ndjson"}
     assert client.sql("SELECT 1 / 0", headers=headers, status=422)["code"] == "division_by_zero"
     failing = "SELECT 1 / (n - 250000), repeat('x', 100) FROM generate_series(1, 300000) AS s(n)"
@@ -180,7 +180,7 @@ def test_a_commit_may_be_sent_again(client: Client) -> None:
     assert client.rows("DELETE FROM number WHERE n < 0 RETURNING n") == [[-71]]
 
 
-def test_transactions_have_a_limit() -> None:
+def test_concurrent_begins_beyond_the_limit_get_503() -> None:
     """Also when many begin at once."""
     with served("", transactions_max=5, threads=8) as client, ThreadPoolExecutor(20) as pool:
         client.rows("SELECT 1")
@@ -206,7 +206,7 @@ def test_slow_cut_and_oversized_bodies_are_refused() -> None:
         assert client.rows("SELECT 1") == [[1]]
 
 
-def test_a_body_after_its_answer_is_no_head(client: Client) -> None:
+def test_a_body_sent_after_an_early_answer_is_skipped(client: Client) -> None:
     """Some answers need no body. What still comes of it is passed over, and the connection goes on."""
     rest = b"x" * 300_000
     head = b"POST /nothing HTTP/1.1\r\nHost: localhost\r\nContent-Length: 300000\r\n\r\n"
@@ -253,7 +253,7 @@ def test_a_client_that_leaves_while_it_sends_is_no_error(client: Client, caplog:
     assert [record for record in caplog.records if record.levelname == "ERROR"] == []
 
 
-def test_a_server_that_stands_alone_has_nobody_to_hand_over_to() -> None:
+def test_a_standalone_server_lists_no_nodes_and_refuses_a_transfer() -> None:
     with served() as client:
         assert client.get("/cluster").json()["nodes"] == []
         answer = client.post("/cluster/transfer", json={})

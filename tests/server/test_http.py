@@ -84,13 +84,13 @@ def test_pings_do_not_replace_connection_init(serve: Serve, monkeypatch: pytest.
     assert closed.value.rcvd is not None and closed.value.rcvd.code == 4408
 
 
-def test_an_idle_connection_outlasts_a_load_balancers(serve: Serve) -> None:
+def test_the_keep_alive_timeout_exceeds_60_seconds(serve: Serve) -> None:
     """Those reuse a connection for 60 s, and answer 502 if it is closed meanwhile."""
     app = application(serve().db)
     assert connections.http_config(app, app.state.service.admission).timeout_keep_alive > 60
 
 
-def test_idle_connections_make_room(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_idle_connections_are_evicted_at_the_connection_limit(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(connections, "SPARE_S", 0.0)
     server = serve(connections_max=3)
     for _ in range(6):

@@ -31,7 +31,7 @@ def test_rows_come_with_names_and_types(client: Client) -> None:
     assert found["rows"] == [[1, 1.10], [2, 2.20]] and found["row_count"] == 2 and found["tag"] == "SELECT"
 
 
-def test_values_are_exact(client: Client) -> None:
+def test_values_of_each_type_are_written_to_json_without_loss(client: Client) -> None:
     answer = client.post("/sql", json={"sql": """
         SELECT 9007199254740993, 1.10, 'NaN'::float, '-infinity'::float, '1 day 01:00'::interval, '\\x00ff'::bytea,
                '{"b": 1.50, "a": null}'::jsonb, ARRAY['x', NULL], '2020-01-02 03:04:05+00'::timestamptz, NULL, true"""})
@@ -39,7 +39,7 @@ def test_values_are_exact(client: Client) -> None:
             '"2020-01-02T03:04:05Z",null,true]]') in answer.text
 
 
-def test_an_error_says_what_and_where(client: Client) -> None:
+def test_an_error_has_its_code_sqlstate_and_position(client: Client) -> None:
     found = client.sql("SELECT * FROM nothing", status=400)
     assert (found["code"], found["sqlstate"], found["position"]) == ("undefined_table", "42P01", 15)
     assert client.sql("INSERT INTO item VALUES (1, 'again')", status=422)["code"] == "unique_violation"
@@ -76,7 +76,7 @@ def test_a_malformed_body_is_refused(client: Client, body: bytes, type_: str, st
     {"host": "evil.example"}, {"host": "127.0.0.1.evil.example:80"}, {"origin": "http://evil.example"},
     {"origin": "null"}, {"origin": "http://["}, {"host": "["}, {"origin": "http://localhost:1"},
     {"sec-fetch-site": "cross-site"}, {"sec-fetch-site": "same-site"}])
-def test_a_web_page_is_not_the_local_user(client: Client, headers: dict[str, str]) -> None:
+def test_a_foreign_host_or_origin_is_forbidden(client: Client, headers: dict[str, str]) -> None:
     assert client.sql("SELECT 1", headers=headers, status=403)["code"] == "forbidden"
     assert client.rows("SELECT 1", headers={"origin": str(client.base_url), "sec-fetch-site": "same-origin"}) == [[1]]
 

@@ -218,7 +218,7 @@ OPEN = ("/health", "/ready", "/collections", "/pages")
 
 @pytest.mark.parametrize("operation", [one for one in OPERATIONS if not one.path.startswith(OPEN)],
                          ids=lambda one: f"{one.method} {one.path}")
-def test_other_routes_take_a_key(client: Client, operation: Any) -> None:
+def test_non_graphql_routes_refuse_tokens_and_anonymous_callers(client: Client, operation: Any) -> None:
     path = operation.path.replace("{token}", "t") + ("?table=t" if operation.file_type else "")
     body = {"/sql": {"sql": "SELECT 1"}, "/backup": {"path": "b"}}.get(path, {})
     for headers, status in ((bearer(token()), 403), ({}, 401)):
@@ -227,7 +227,7 @@ def test_other_routes_take_a_key(client: Client, operation: Any) -> None:
         assert client.request(operation.method, path, json=body, headers=headers).status_code == status
 
 
-def test_keys_go_on_working_and_keep_their_transactions(serve: Serve, tmp_path: Path) -> None:
+def test_keys_work_beside_tokens_and_a_token_cannot_use_their_transactions(serve: Serve, tmp_path: Path) -> None:
     admin, client = keys.add(tmp_path, "root", Role.ADMIN), serve(anonymous_role="visitor")
     assert (ask(client, admin), ask(client, token()), ask(client, None)) == (notes(1, 2, 3), notes(1), notes(3))
     transaction = client.post("/transactions", headers=bearer(admin)).json()["transaction"]
@@ -269,7 +269,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> list[float]:
     return now_s
 
 
-def test_the_rate_counts_for_each_subject(serve: Serve, clock: list[float]) -> None:
+def test_the_rate_limit_applies_to_each_subject_separately(serve: Serve, clock: list[float]) -> None:
     client = serve(user_requests_per_minute=3, anonymous_role="visitor")
     assert [ask(client, token(serial=number)) for number in range(4)] == [notes(1)] * 3 + [429]
     answer = client.get("/collections/note", headers=bearer(token()))
@@ -281,7 +281,7 @@ def test_the_rate_counts_for_each_subject(serve: Serve, clock: list[float]) -> N
     assert [ask(client, token()) for _ in range(2)] == [notes(1), 429]
 
 
-def test_costly_requests_leave_a_debt(serve: Serve, clock: list[float]) -> None:
+def test_a_user_over_the_time_budget_gets_429_until_it_refills(serve: Serve, clock: list[float]) -> None:
     client = serve(user_seconds_per_minute=0.05)
     assert ask(client, token(), "mutation { nap(s: 0.1) }") == {"nap": True}
     assert (ask(client, token()), ask(client, token("b"))) == (429, notes(2))
@@ -302,7 +302,7 @@ def test_requests_of_one_user_wait_for_each_other(serve: Serve, pool: ThreadPool
     assert (first.result(), second.result()) == ({"locked": True}, notes(1))
 
 
-def test_subscriptions_and_sockets_are_counted(serve: Serve) -> None:
+def test_subscriptions_and_sockets_beyond_a_users_limit_are_refused(serve: Serve) -> None:
     client = serve(user_subscriptions=1)
     with socket_of(client, bearer(token())) as socket:
         assert heard(socket)["type"] == "connection_ack" and subscribe(socket) == {"data": notes(1)}
@@ -314,7 +314,7 @@ def test_subscriptions_and_sockets_are_counted(serve: Serve) -> None:
     until(lambda: not client.service._allowances.of("sub a")._held.total())
 
 
-def test_users_at_rest_are_forgotten(clock: list[float]) -> None:
+def test_allowances_of_idle_users_are_pruned(clock: list[float]) -> None:
     known = allowances.Allowances(ServerOptions())
     known.of("busy").hold("subscriptions", 1)
     for number in range(5 * allowances.PRUNED_FROM):

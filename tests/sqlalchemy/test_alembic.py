@@ -67,14 +67,14 @@ PARTS = [
 @pytest.mark.parametrize("items", [
     *([sa.Column("x", type_)] for type_ in TYPES),
     *([sa.Column("x", type_, server_default=default)] for type_, default in DEFAULTS), *PARTS])
-def test_what_was_made_is_found_unchanged(engine: sa.Engine, items: list[Any]) -> None:
+def test_autogenerate_finds_no_difference_after_create_all(engine: sa.Engine, items: list[Any]) -> None:
     metadata = table(*items, comment="items").metadata
     metadata.create_all(engine)
     with engine.connect() as connection:
         assert differences(connection, metadata) == []
 
 
-def test_what_differs_is_found(engine: sa.Engine) -> None:
+def test_autogenerate_finds_changed_columns_defaults_and_indexes(engine: sa.Engine) -> None:
     table(sa.Column("x", sa.Integer, server_default="1"), sa.Index("one", "name")).metadata.create_all(engine)
     wanted = table(sa.Column("x", sa.BigInteger, server_default="2"), sa.Column("y", sa.Text), sa.Index("one", "n"))
     with engine.connect() as connection:

@@ -140,7 +140,7 @@ def test_results_are_streamed() -> None:
     with_engine(work)
 
 
-def test_reflection_and_isolation_levels_work() -> None:
+def test_an_async_engine_reflects_tables_and_obeys_autocommit() -> None:
     async def work(engine: AsyncEngine) -> None:
         async with engine.connect() as connection:
             names = await connection.run_sync(lambda sync: sa.inspect(sync).get_table_names())

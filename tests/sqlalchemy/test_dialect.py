@@ -157,7 +157,7 @@ class Answer(sa.sql.functions.FunctionElement[int]):
 
 # -------------------------------------------------------------------- statements
 
-def test_insert_select_update_and_delete_work(engine: sa.Engine, item: sa.Table) -> None:
+def test_insert_select_update_and_delete_give_their_rows_and_counts(engine: sa.Engine, item: sa.Table) -> None:
     with engine.begin() as connection:
         inserted = connection.execute(item.insert().values(name="a", price=Decimal("1.50")))
         assert inserted.inserted_primary_key == (1,)
@@ -189,7 +189,7 @@ def test_on_conflict_skips_or_updates(engine: sa.Engine, item: sa.Table) -> None
         assert connection.execute(sa.select(item.c.name, item.c.price).order_by("name")).all() == [("a", 7), ("b", 8)]
 
 
-def test_joins_groups_windows_and_common_tables_work(engine: sa.Engine, item: sa.Table) -> None:
+def test_a_join_with_a_cte_and_a_window_gives_the_expected_rows(engine: sa.Engine, item: sa.Table) -> None:
     with engine.begin() as connection:
         connection.execute(item.insert(), [{"name": name, "price": 1 + 3 * (name == "c")} for name in "abc"])
         cheap = sa.select(item.c.price, sa.func.count().label("n")).group_by(item.c.price).cte("cheap")
@@ -320,7 +320,7 @@ KEY = uuid.UUID(int=5)
     (postgresql.ARRAY(sa.Numeric(5, 2)), [[Decimal("1.50")]]),
     (sa.Enum(Colour), [Colour.RED, None]), (sa.Enum("x", "y", create_constraint=True, name="letters"), ["x"]),
     (sa.PickleType(), [{"a": {1, 2}}])], ids=repr)
-def test_values_go_in_and_come_out(engine: sa.Engine, type_: Any, values: list[Any]) -> None:
+def test_values_of_each_type_are_read_back_unchanged(engine: sa.Engine, type_: Any, values: list[Any]) -> None:
     table = sa.Table("t", sa.MetaData(), sa.Column("id", sa.Integer, primary_key=True), sa.Column("x", type_))
     table.metadata.create_all(engine)
     with engine.begin() as connection:

@@ -284,7 +284,7 @@ def test_groups_begin_in_different_zones() -> None:
     assert not world.reasons
 
 
-def test_what_cannot_be_done_is_refused() -> None:
+def test_impossible_drain_move_lead_and_balance_orders_are_refused() -> None:
     world = World(0, 3)
 
     def refused(reason: str, *order: Any) -> None:

@@ -176,7 +176,7 @@ def test_a_node_that_is_dead_for_long_is_replaced(three: Cluster, monkeypatch: p
     eventually(three.is_whole)
 
 
-def test_a_zone_stays_and_is_not_lost_on_its_way_through_an_older_node() -> None:
+def test_a_zone_survives_a_move_and_being_relayed_by_an_older_node() -> None:
     own, other = Identity("", 1, "a"), Identity("", 2, "b")
     own.move("peer", "client", "http", "east")
     location = own.move("peer", "client", "http")

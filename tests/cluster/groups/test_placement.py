@@ -38,7 +38,7 @@ def test_the_fullest_of_five_nodes_has_five_eighths_of_the_trees() -> None:
     assert max(trees.values()) == 20
 
 
-def test_a_new_node_gets_what_a_lost_one_had() -> None:
+def test_replicas_of_a_lost_node_are_placed_on_other_nodes() -> None:
     before = first_map([1, 2, 3, 4, 5], 3)
     assert mended(before, members_of(before), lambda *_: False, [1, 2, 3, 4, 5, 6], {}) == before
     after = mended(before, members_of(before), lambda _, replica: node_of(replica) == 2, [1, 3, 4, 5, 6], {})
@@ -75,7 +75,7 @@ def test_a_move_that_is_given_up_after_its_end_costs_no_copy() -> None:
     assert after.groups[0].replicas == moved.replicas
 
 
-def test_a_map_with_a_gap_is_not_believed() -> None:
+def test_a_map_with_a_gap_or_cut_short_is_corruption() -> None:
     known = first_map([1, 2, 3], 3)
     data = msgspec.json.encode(known)
     assert maps.decode(data) == known

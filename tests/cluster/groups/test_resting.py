@@ -25,7 +25,7 @@ def write(cluster: Cluster) -> None:
             db.run(lambda transaction: transaction.sql("UPDATE account SET note = ?", [os.urandom(1500)]))
 
 
-def test_logs_go_once_all_replicas_have_everything(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_logs_are_trimmed_once_all_replicas_have_caught_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def replicas() -> list[LocalReplica]:
         return [replica for number in cluster.nodes for replica in cluster.groups(number).held()]
 

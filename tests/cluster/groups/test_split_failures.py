@@ -71,7 +71,7 @@ def test_a_split_succeeds_in_a_group_that_always_has_claims() -> None:
         go_on()
 
 
-def test_a_transaction_from_before_is_validated_in_the_new_group() -> None:
+def test_a_transaction_begun_before_a_split_is_validated_in_the_new_group() -> None:
     with splitting() as (scene, splits):
         (stale, go_on), (sound, go_on_too) = scene.paused([U1], [A1]), scene.paused([U2], [U2, B1])
         scene.change([], [U1], node=3)

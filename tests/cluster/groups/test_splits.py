@@ -166,7 +166,7 @@ def test_a_replica_that_was_away_uses_its_own_files_if_they_are_as_at_the_split(
 
 @pytest.mark.long
 @pytest.mark.parametrize("survivor", ["has not heard of it", "has only the parent", "has an old map"])
-def test_one_survivor_of_a_split_has_all_rows(three: Cluster, monkeypatch: pytest.MonkeyPatch, survivor: str) -> None:
+def test_a_lone_survivor_recovers_all_rows(three: Cluster, monkeypatch: pytest.MonkeyPatch, survivor: str) -> None:
     three.spread_accounts()
     eventually(three.is_whole)
     if survivor == "has an old map":

@@ -85,7 +85,7 @@ def test_a_new_fetch_goes_on_where_the_last_one_stopped() -> None:
     assert target.files == source.files
 
 
-def test_a_sender_that_has_a_newer_one_is_asked_again() -> None:
+def test_a_fetch_restarts_when_the_sender_has_a_newer_checkpoint() -> None:
     source, target = Source(a=b"x" * 500), Target()
     fetch = Fetch(1, 2, target, piece_bytes=50)
     requests = fetch.tick(0.0)
@@ -108,14 +108,14 @@ def test_pieces_leave_at_a_limited_rate(monkeypatch: pytest.MonkeyPatch) -> None
     assert len(sent[1].data) == 1000 and waited == [2.0]
 
 
-def test_requests_are_few_at_a_time() -> None:
+def test_a_fetch_limits_its_outstanding_requests() -> None:
     source, fetch = Source(a=b"x" * 5000), Fetch(1, 2, Target(), piece_bytes=50)
     requests = fetch.step(answer(fetch.tick(0.0)[0], source), 0.0)
     assert len(requests) == checkpoints.PIECES_ASKED
     assert len(fetch.step(answer(requests[0], source), 0.0)) == 1
 
 
-def test_others_are_not_listened_to() -> None:
+def test_a_fetch_ignores_a_description_that_it_did_not_ask_for() -> None:
     source, fetch = Source(a=b"x"), Fetch(1, 2, Target())
     description = answer(Request(1, 3), source)
     assert isinstance(description, Description) and fetch.step(description, 0.0) == []

@@ -106,7 +106,7 @@ def test_any_two_nodes_can_talk_whatever_fails(seed: int) -> None:
 @pytest.mark.parametrize("change", [{"stage": 1}, {"previous": FIRST.newest}, {"newest": (b"a", b"b")},
                                     {"newest": (zmq.curve_keypair()[0], FIRST.newest.secret)},
                                     {"newest": (b"~" * 40, b"\xff" * 40)}], ids=lambda change: next(iter(change)))
-def test_keys_that_cannot_work_are_refused_on_arrival(change: dict[str, object]) -> None:
+def test_an_invalid_key_set_is_refused_when_decoded(change: dict[str, object]) -> None:
     with pytest.raises(msgspec.ValidationError):
         msgspec.msgpack.decode(msgspec.msgpack.encode(msgspec.structs.asdict(FIRST) | change), type=KeySet)
 
@@ -166,7 +166,7 @@ def lets_in(identity: identities.Identity, keys: Keys, attempts: int) -> bool:
         transport.close()
 
 
-def test_the_old_keys_open_nothing_afterwards(cluster: Encrypted) -> None:
+def test_old_keys_are_refused_after_renewal(cluster: Encrypted) -> None:
     old = cluster.identity(1)
     assert lets_in(old, old.key_set.newest, 6000)
     done = cluster.renew()

@@ -132,7 +132,7 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
             node.kill()
 
 
-def test_a_leader_is_killed_and_comes_back(cluster: Cluster) -> None:
+def test_a_killed_leader_is_replaced_and_catches_up_after_its_restart(cluster: Cluster) -> None:
     for number in range(100):
         eventually(lambda key=f"{number:03}": cluster.leader().ask("put", key, "before") is None)
     for node in cluster.nodes.values():
@@ -160,7 +160,7 @@ def test_a_leader_that_hangs_is_replaced_and_follows(cluster: Cluster) -> None:
     assert leader.ask("dump") == {"a": "2"}
 
 
-def test_a_leader_that_is_only_held_up_stays_one(cluster: Cluster) -> None:
+def test_a_leader_is_not_deposed_by_a_held_gil_or_a_slow_disk(cluster: Cluster) -> None:
     """By something that has the GIL for longer than an election takes, and by a disk that takes a second. An attempt
     may fail: then the machine itself was held up."""
     for _ in range(5):
@@ -221,7 +221,7 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
     assert [name for name, _, _ in steps.mock_calls][-3:] == ["log.commit", "transport.send", "log.replica.lease"]
 
 
-def test_before_a_planned_stop_another_node_takes_over(cluster: Cluster) -> None:
+def test_hand_over_makes_another_node_the_leader(cluster: Cluster) -> None:
     leader = eventually(cluster.leader)
     eventually(lambda: leader.ask("hand_over") and cluster.leader() is not leader)
     eventually(lambda: cluster.leader().ask("put", "a", "1") is None)

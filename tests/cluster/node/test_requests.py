@@ -77,7 +77,7 @@ def test_small_requests_never_travel_in_a_large_frame() -> None:
     assert large < (1 << 20) + 50
 
 
-def test_a_request_that_was_not_sent_says_so() -> None:
+def test_an_unsent_request_fails_as_unreachable() -> None:
     pair = Pair()
     pair.closed.add(2)
     dropped, unconnected = pair.one.ask(2, ECHO, b""), pair.one.ask(3, ECHO, b"")
@@ -99,7 +99,7 @@ def test_a_request_that_was_sent_is_never_reported_as_unsent() -> None:
     assert lost == [2]
 
 
-def test_an_answer_waits_for_the_connection_back() -> None:
+def test_an_answer_is_delivered_once_the_return_connection_is_back() -> None:
     pair = Pair()
     pair.closed.add(1)
     answer = pair.one.ask(2, ECHO, b"x")
@@ -111,7 +111,7 @@ def test_an_answer_waits_for_the_connection_back() -> None:
     assert answer.result() == b"x"
 
 
-def test_a_handler_may_answer_later() -> None:
+def test_a_slow_handler_does_not_delay_other_answers() -> None:
     pair, later = Pair(), Future[int]()
 
     async def wait(_node: int, _request: int) -> int:
@@ -144,7 +144,7 @@ def test_an_error_arrives_with_its_class_and_fields(error: PhantomError) -> None
     assert (type(answer.error), str(answer.error), vars(answer.error)) == (type(error), str(error), vars(error))
 
 
-def test_what_is_not_understood_is_refused() -> None:
+def test_unknown_mistyped_and_malformed_requests_are_refused() -> None:
     pair = Pair()
     unknown, mistyped = pair.one.ask(2, WAIT, 0), pair.one.ask(2, Method("echo", str, str), "text")
     pair.run()

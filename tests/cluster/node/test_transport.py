@@ -91,7 +91,7 @@ def test_an_unreachable_replica_is_named(make: Make) -> None:
     assert sorted(transport.send([Append(1, 2, 3, 4, 3, 4, 4), Append(1, 9, 3, 4, 3, 4, 4)])) == [2, 9]
 
 
-def test_a_replica_may_move(make: Make) -> None:
+def test_messages_reach_a_replica_at_its_new_address(make: Make) -> None:
     transport, message = make(), Heartbeat(1, 2, 3, 4, 5)
     assert passes(transport, make(), [message], 20) == [message]
     assert passes(transport, make(), [message], 20) == [message]

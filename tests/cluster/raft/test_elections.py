@@ -29,13 +29,13 @@ def test_a_leader_is_elected_in_one_round(count: int) -> None:
 @pytest.mark.parametrize(("count", "reached", "leads"), [
     (3, [1, 2], True), (3, [1], False), (4, [1, 2], False), (4, [1, 2, 3], True), (5, [1, 2], False),
     (5, [1, 4, 5], True)])
-def test_a_majority_is_needed(count: int, reached: list[int], leads: bool) -> None:
+def test_a_candidate_wins_only_with_a_majority(count: int, reached: list[int], leads: bool) -> None:
     group = Group(count)
     assert group.campaign(1, reached) is leads
     assert group[1].term == int(leads), "a pre-vote that fails begins no term"
 
 
-def test_one_voter_leads_at_once() -> None:
+def test_a_single_voter_becomes_leader_at_its_first_tick() -> None:
     group = Group(1)
     raft = group.restart(1)
     raft.tick(group.now)
@@ -43,7 +43,7 @@ def test_one_voter_leads_at_once() -> None:
     assert group.leaders() == [1]
 
 
-def test_each_may_lead_in_turn() -> None:
+def test_each_replica_can_be_elected_and_is_then_the_only_leader() -> None:
     group = Group(3)
     for replica in (1, 2, 3, 1):
         assert group.campaign(replica) and group.leaders() == [replica]
@@ -72,7 +72,7 @@ def test_messages_of_an_old_term_change_nothing() -> None:
     assert isinstance(reply, HeartbeatReply) and reply.term == 2, "the old leader learns of the new term"
 
 
-def test_messages_to_another_life_are_dropped() -> None:
+def test_a_message_for_another_replica_number_is_dropped() -> None:
     group = Group()
     group[1].step(Heartbeat(2, 7, 5, 1, 0), group.now)
     assert group[1].term == 0
@@ -98,7 +98,7 @@ def test_impossible_timeouts_are_refused(times: tuple[float, float, float]) -> N
 
 @pytest.mark.parametrize(("last_term", "last", "granted"), [
     (2, 100, True), (1, 1000, False), (2, 2, False), (3, 2, True)])
-def test_votes_go_to_logs_that_are_as_new(last_term: int, last: int, granted: bool) -> None:
+def test_a_vote_is_granted_only_to_an_up_to_date_log(last_term: int, last: int, granted: bool) -> None:
     group = Group()
     group.campaign(1)
     group.campaign(1)                                # the newest entry is of term 2
@@ -109,7 +109,7 @@ def test_votes_go_to_logs_that_are_as_new(last_term: int, last: int, granted: bo
     assert isinstance(reply, VoteReply) and reply.granted is granted and reply.term == 9
 
 
-def test_one_vote_a_term_also_after_a_restart() -> None:
+def test_a_replica_votes_for_one_candidate_per_term_even_after_a_restart() -> None:
     group = Group()
     group[3].step(VoteRequest(1, 3, 1, 0, 0), group.now)
     assert [message.granted for message in group.turn(3).messages] == [True]
@@ -121,7 +121,7 @@ def test_one_vote_a_term_also_after_a_restart() -> None:
     assert [message.granted for message in group.turn(3).messages] == [False, True], "the same one may ask again"
 
 
-def test_a_vote_is_given_when_it_is_on_disk() -> None:
+def test_a_vote_is_sent_only_after_it_is_synced() -> None:
     group = Group()
     group.hanging = {3}
     group[3].step(VoteRequest(1, 3, 1, 0, 0), group.now)
@@ -242,7 +242,7 @@ def test_a_leader_whose_disk_hangs_gives_way() -> None:
     assert group.leaders() == [2]
 
 
-def test_a_delayed_leader_is_waited_for() -> None:
+def test_followers_wait_for_a_connected_but_silent_leader_up_to_a_limit() -> None:
     """The leader's process is there, but says nothing: a long query has the GIL."""
     group = Group(held_up_s=5.0)
     group.campaign(1)
@@ -278,7 +278,7 @@ def test_followers_of_a_dead_leader_campaign_one_after_the_other() -> None:
     assert group.now - began < group.settings.election_min_s + group.settings.heartbeat_s
 
 
-def test_a_late_sign_of_a_leader_that_is_gone_holds_nobody_up() -> None:
+def test_a_late_heartbeat_from_a_lost_leader_does_not_prevent_a_campaign() -> None:
     group = Group(held_up_s=5.0)
     group.campaign(1)
     group.beat()
@@ -398,7 +398,7 @@ def test_a_transfer_to_anyone_but_another_voter_is_refused(transferee: int) -> N
         group[2].transfer(3, group.now)
 
 
-def test_a_late_take_over_is_of_no_use() -> None:
+def test_a_take_over_message_of_an_old_term_is_ignored() -> None:
     group = Group()
     group.campaign(1)
     group.campaign(2)
@@ -433,7 +433,7 @@ def test_everyone_gets_a_heartbeat_in_time() -> None:
     assert group.passed == [], "not before"
 
 
-def test_a_replica_of_an_older_term_may_win() -> None:
+def test_a_replica_of_an_older_term_learns_the_term_and_wins_its_second_campaign() -> None:
     """It was away while others failed to elect anyone. Its first question tells it the term, its second one wins."""
     group = Group()
     group.campaign(1)

@@ -72,7 +72,7 @@ def test_a_learner_takes_entries_and_does_not_count() -> None:
     assert group[2].term == 1 and not group.turn(2).messages, "a learner does not campaign"
 
 
-def test_a_learner_helps_when_only_its_log_can_win() -> None:
+def test_an_entry_that_only_a_learner_has_survives_the_loss_of_the_leader() -> None:
     group = led_by_1(3)
     join(group, 4)
     group.commit(1, b"a")
@@ -106,7 +106,7 @@ def test_replacing_a_replica_is_one_step() -> None:
     assert group[2].members == group[4].members == Members((1, 2, 4), (), (), 4)
 
 
-def test_during_a_change_both_majorities_decide() -> None:
+def test_a_commit_during_a_change_needs_the_old_and_the_new_majority() -> None:
     group = led_by_1(3)
     join(group, 4)
     join(group, 5)
@@ -196,7 +196,7 @@ def test_a_change_that_would_stop_the_group_is_refused() -> None:
 
 # ---- removal -------------------------------------------------------------------------------------
 
-def test_numbers_are_never_used_again() -> None:
+def test_the_number_of_a_removed_replica_cannot_be_added_again() -> None:
     group = led_by_1(3)
     group[1].change((1, 2), (), group.now)
     group.exchange()
@@ -247,7 +247,7 @@ def test_a_removed_leader_ends_its_work_and_hands_over() -> None:
     assert group[group.leaders()[0]].members == Members((2, 3), (), (), 3)
 
 
-def test_a_removed_leader_may_be_needed_once_more() -> None:
+def test_a_removed_leader_completes_the_change_whose_last_entry_only_it_has() -> None:
     """It has the last entry of the change, and nobody else: without its log no one can win."""
     group = led_by_1(2)
     group[1].change((2,), (), group.now)

@@ -33,7 +33,7 @@ def test_reads_share_a_round() -> None:
     assert len(group.reads) == 50 and group[1].leading.rounds.newest == before + 1
 
 
-def test_an_answer_to_an_earlier_round_is_not_enough() -> None:
+def test_replies_to_earlier_heartbeats_do_not_confirm_a_read() -> None:
     group = led_by_1(lease_reads=False)
     group.wait(0.1)
     heartbeats = group.turn(1).messages              # sent before the read
@@ -46,7 +46,7 @@ def test_an_answer_to_an_earlier_round_is_not_enough() -> None:
     assert group.reads == []
 
 
-def test_under_a_lease_nobody_is_asked() -> None:
+def test_a_leader_answers_reads_alone_until_its_lease_expires() -> None:
     group = led_by_1()
     group.beat()
     group.isolate(1)
@@ -103,7 +103,7 @@ def test_a_new_leader_does_not_answer_before_its_first_entry_is_committed() -> N
     assert group.reads == [(1, 1, raft.committed)] and raft.committed >= raft.leading.first
 
 
-def test_a_deposed_leader_sends_its_readers_away() -> None:
+def test_a_deposed_leader_fails_its_pending_reads() -> None:
     group = led_by_1(lease_reads=False)
     group.isolate(1)
     group[1].read(1, group.now)
@@ -114,7 +114,7 @@ def test_a_deposed_leader_sends_its_readers_away() -> None:
     assert group.reads == [(1, 1, None)]
 
 
-def test_followers_answer_with_the_leaders_word() -> None:
+def test_a_read_at_a_follower_gets_the_leaders_commit_index() -> None:
     group = led_by_1()
     group.commit(1, b"a")
     group.exchange()
@@ -123,7 +123,7 @@ def test_followers_answer_with_the_leaders_word() -> None:
     assert group.reads == [(2, 7, group[1].committed)]
 
 
-def test_a_follower_without_a_leader_says_so() -> None:
+def test_a_read_at_a_follower_without_a_leader_fails() -> None:
     group = Group(3)
     group[2].read(7, group.now)
     group.turn(2)

@@ -74,7 +74,7 @@ def test_entries_of_an_earlier_term_are_committed_only_by_one_of_this_term() -> 
     [(1, 3), (2, 3), (3, 5)],
     [],
 ])
-def test_a_leader_makes_every_log_its_own(follower: list[tuple[int, int]]) -> None:
+def test_a_leader_overwrites_the_diverging_log_of_a_follower(follower: list[tuple[int, int]]) -> None:
     """Figure 7 of the paper."""
     group = Group()
     group.fill(1, (1, 3), (4, 2), (5, 2), (6, 3))
@@ -92,7 +92,7 @@ def test_a_leader_makes_every_log_its_own(follower: list[tuple[int, int]]) -> No
     assert len(refusals) <= 1, "one answer tells where the logs part"
 
 
-def test_logs_of_very_many_terms_meet_as_well() -> None:
+def test_logs_that_diverge_over_many_terms_are_reconciled() -> None:
     group = Group()
     shared = [(term, 1) for term in range(1, 100)]
     group.fill(1, *shared, *((term, 1) for term in range(1000, 1100)))
@@ -147,7 +147,7 @@ def test_a_leader_that_comes_back_loses_what_was_not_committed() -> None:
 
 # ---- messages that get lost, and followers that are slow -----------------------------------------
 
-def test_a_lost_message_is_noticed() -> None:
+def test_a_lost_entry_is_sent_again_after_a_heartbeat() -> None:
     group = led_by_1()
     group.cut = {(1, 2)}
     group.commit(1, b"a")
@@ -159,7 +159,7 @@ def test_a_lost_message_is_noticed() -> None:
     assert group.data(2) == [b"a"]
 
 
-def test_a_gap_is_noticed_at_once() -> None:
+def test_a_gap_is_filled_without_waiting_for_a_heartbeat() -> None:
     group = led_by_1()
     group.cut = {(1, 2)}
     group.commit(1, b"a")
@@ -198,7 +198,7 @@ def test_the_window_is_limited_in_bytes() -> None:
     assert 3 <= len([message for message in appends(group) if message.to == 2]) <= 4
 
 
-def test_the_window_opens_with_the_answers() -> None:
+def test_replies_open_the_window_for_further_entries() -> None:
     group = led_by_1(append_bytes=1)
     group.commit(1, *(b"x" for _ in range(10)))
     group.exchange([1, 2])
@@ -215,7 +215,7 @@ def test_an_entry_larger_than_a_message_travels_alone() -> None:
     assert group.data(2) == [b"a", b"b" * 5000, b"c"]
 
 
-def test_without_a_majority_commits_are_not_accepted_for_ever() -> None:
+def test_a_leader_stops_accepting_commits_at_its_limit_of_uncommitted_bytes() -> None:
     group = led_by_1(uncommitted_bytes=1000)
     group.isolate(1)
     accepted = 0
@@ -241,7 +241,7 @@ def test_an_answer_waits_for_the_sync() -> None:
     assert group.data(1, committed=True) == [b"a"]
 
 
-def test_the_leaders_own_disk_is_one_of_several() -> None:
+def test_two_followers_commit_an_entry_while_the_leaders_disk_hangs() -> None:
     group = led_by_1()
     group.hanging = {1}
     group.commit(1, b"a")
@@ -251,7 +251,7 @@ def test_the_leaders_own_disk_is_one_of_several() -> None:
     assert group.data(1, committed=True) == [b"a"], "two others have it"
 
 
-def test_a_sync_says_nothing_of_what_replaced_its_entries() -> None:
+def test_a_sync_does_not_acknowledge_entries_that_were_replaced_meanwhile() -> None:
     """The race for which etcd keeps a test: entry 5 is written, cut, and written anew by another leader; the end of the
     first sync must not make the new one safe."""
     group = Group()
@@ -314,7 +314,7 @@ def test_a_follower_behind_the_log_fetches_a_checkpoint() -> None:
     assert group.data(3) == [b"c", b"d"], "entries stream again"
 
 
-def test_a_follower_that_is_not_behind_says_so() -> None:
+def test_a_current_follower_that_is_told_it_is_behind_replies_with_its_index() -> None:
     group = led_by_1()
     group.commit(1, b"a")
     group.exchange()
@@ -350,7 +350,7 @@ def test_a_checkpoint_that_comes_late_replaces_nothing() -> None:
     assert group[2].needs(Section(1 << 40, term, MEMBERS, 1 << 40))
 
 
-def test_commits_are_known_to_a_follower_only_as_far_as_it_agrees() -> None:
+def test_a_heartbeat_does_not_commit_entries_that_the_leader_has_not_matched() -> None:
     """A heartbeat tells what is committed; a follower whose log ends otherwise must not believe it has that."""
     group = Group()
     group.fill(2, (1, 5))

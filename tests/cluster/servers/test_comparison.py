@@ -121,8 +121,8 @@ def test_a_node_that_cannot_read_its_table_is_rebuilt(nodes: list[Nearby], db: A
     eventually(lambda: is_rebuilt(nodes[2]))
 
 
-def test_without_a_majority_for_any_data_nobody_is_stopped(nodes: list[Nearby], db: Any,
-                                                           monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_node_is_stopped_when_all_three_differ(nodes: list[Nearby], db: Any,
+                                                  monkeypatch: pytest.MonkeyPatch) -> None:
     spoil(db, monkeypatch, nodes[1], nodes[2])
     eventually(lambda: {node["problem"] for node in status(nodes[0])["nodes"]} == {"disagrees"})
     assert not any(node.host.member.identity.differs for node in nodes)

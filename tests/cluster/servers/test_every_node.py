@@ -155,7 +155,7 @@ def test_a_page_of_another_origin_is_refused(follower: httpx.Client) -> None:
     assert (answer.status_code, answer.json()["error"]["code"]) == (403, "forbidden")
 
 
-def test_keys_and_roles_hold(tmp_path: Path) -> None:
+def test_a_joined_node_enforces_api_keys_and_roles(tmp_path: Path) -> None:
     (tmp_path / "1").mkdir()
     keys = {role: add(tmp_path / "1", role.name.lower(), role) for role in (Role.ADMIN, Role.READER)}
     first = Server(tmp_path / "1")

@@ -129,7 +129,7 @@ def test_a_transaction_is_gone_when_its_leader_returns(cluster: Cluster, isolati
 
 
 @pytest.mark.parametrize(("number", "how"), [(1, "transfer"), (3, "transfer"), (3, "silence")])
-def test_sockets_and_event_streams_end(cluster: Cluster, number: int, how: str) -> None:
+def test_a_leader_change_closes_websockets_and_event_streams(cluster: Cluster, number: int, how: str) -> None:
     url, query = f"{cluster.servers[number - 1].http}/graphql", {"query": "subscription { item { id } }"}
     with (connect(url.replace("http", "ws"), subprotocols=[Subprotocol("graphql-transport-ws")], proxy=None) as socket,
           cluster.client.stream("POST", url, json=query, headers={"accept": "text/event-stream"}) as stream):

@@ -104,5 +104,5 @@ def on_ipv6(folder: Path) -> None:
 
 
 @pytest.mark.sample
-def test_ipv6_in_urls_status_and_forwarding(tmp_path: Path) -> None:
+def test_an_ipv6_cluster_shows_its_addresses_forwards_requests_and_fails_over(tmp_path: Path) -> None:
     inside(on_ipv6, tmp_path)

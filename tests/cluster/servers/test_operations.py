@@ -43,7 +43,7 @@ def test_a_cluster_survives_a_change_of_all_addresses(nodes: list[Nearby], tmp_p
             node["address"] for node in status(nodes[2])["nodes"]] == now)
 
 
-def test_a_client_that_knows_one_node_misses_nothing(nodes: list[Nearby]) -> None:
+def test_a_client_of_one_node_gets_every_change_across_failovers(nodes: list[Nearby]) -> None:
     """It goes on when that one dies, and each change arrives once, in order, whoever leads."""
     count, found = 60, []
     with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db:
@@ -183,7 +183,7 @@ def test_a_leader_whose_clock_is_ahead_hands_over(tmp_path: Path, monkeypatch: p
         assert conditions.better(range(2, 2 + len(clocks)))[0] == transferee, clocks
 
 
-def test_a_key_counts_everywhere(nodes: list[Nearby], tmp_path: Path) -> None:
+def test_an_api_key_added_at_one_node_is_enforced_at_all(nodes: list[Nearby], tmp_path: Path) -> None:
     key = keys.add(tmp_path / "2", "ada", Role.ADMIN)
     for node in nodes:
         def is_known(node: Nearby = node) -> bool:
@@ -197,7 +197,7 @@ def test_a_key_counts_everywhere(nodes: list[Nearby], tmp_path: Path) -> None:
         eventually(is_known)
 
 
-def test_nodes_that_differ_are_found(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cluster_verify_reports_a_node_that_differs(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
     with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db:
         db.kv.put(b"a", b"1")
     done = CliRunner().invoke(app, ["cluster", "verify", nodes[1].address])
@@ -210,7 +210,7 @@ def test_nodes_that_differ_are_found(nodes: list[Nearby], monkeypatch: pytest.Mo
     assert done.exit_code == 1 and done.output.count("something else") == 1, done.output
 
 
-def test_reads_that_may_be_a_little_old_ask_nobody(nodes: list[Nearby]) -> None:
+def test_reads_within_max_staleness_do_not_wait_for_the_leader(nodes: list[Nearby]) -> None:
     member: Any = nodes[1].host.member
     asked = []
     catch_up = member.transactions.catch_up

@@ -91,7 +91,7 @@ def test_a_first_node_without_its_disk_ends_and_then_joins(tmp_path: Path, ports
 
 
 @pytest.mark.parametrize("was_node", [False, True], ids=["from before the cluster", "of the only voter"])
-def test_an_old_copy_of_the_first_node_ends(tmp_path: Path, ports: Any, stack: ExitStack, was_node: bool) -> None:
+def test_an_outdated_first_node_refuses_to_serve(tmp_path: Path, ports: Any, stack: ExitStack, was_node: bool) -> None:
     first = First(tmp_path / "a", ports)
     stack.callback(first.kill)
     db = stack.enter_context(phantomdb.connect(f"phantomdb://{first.address}"))

@@ -14,7 +14,7 @@ from phantomdb.core.errors import DatabaseLocked, InvalidArgument, NewerFormat
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 
 
-def test_a_last_survivor_continues_alone(nodes: list[Nearby], tmp_path: Path) -> None:
+def test_recover_lets_the_last_survivor_run_as_a_new_cluster(nodes: list[Nearby], tmp_path: Path) -> None:
     with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db:
         db.kv.put(b"a", b"1")
         eventually(lambda: nodes[1].host.database.kv.get(b"a"))
@@ -41,8 +41,8 @@ def test_a_last_survivor_continues_alone(nodes: list[Nearby], tmp_path: Path) ->
         ask(nodes_at(alone.address), "places", recovery.identities.read(str(tmp_path / "1")).cluster, 1, b"", b"")
 
 
-def test_a_new_format_is_used_when_all_read_it(nodes: list[Nearby], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-                                               ) -> None:
+def test_finalize_waits_for_all_nodes_to_upgrade(nodes: list[Nearby], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+                                                 ) -> None:
     """As if the version after this one had another format."""
     first, now = nodes_at(nodes[0].address), members.FORMAT
     assert ask(first, "finalize") == now, "nothing to be done"

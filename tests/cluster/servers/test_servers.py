@@ -149,7 +149,7 @@ def test_nodes_join_hand_over_and_leave_by_commands(tmp_path: Path, capfd: pytes
             server.kill()
 
 
-def test_nodes_of_several_machines_encrypt_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nodes_on_a_network_join_by_key_and_share_their_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As if 127.0.0.1 were an address of the network."""
     monkeypatch.setattr(database_host, "is_near", lambda _address: False)
     (tmp_path / "1").mkdir()
@@ -173,7 +173,7 @@ def test_nodes_of_several_machines_encrypt_all(tmp_path: Path, monkeypatch: pyte
             node.close()
 
 
-def test_what_others_could_not_reach_or_would_get_in_clear_is_refused() -> None:
+def test_wildcard_addresses_and_mixed_encryption_of_peers_are_refused() -> None:
     for address in ("0.0.0.0:8644", "[::]:8644"):
         with pytest.raises(InvalidArgument, match="--host"):
             database_host.require_peer(address)

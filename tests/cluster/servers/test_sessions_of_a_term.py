@@ -42,7 +42,7 @@ def test_transactions_are_lost_though_their_leader_returns(nodes: list[Nearby], 
 
 
 @pytest.mark.parametrize("text", ["SELECT pg_advisory_lock(7)", "CREATE TEMPORARY TABLE mine (n integer)"])
-def test_a_session_learns_what_it_has_lost(nodes: list[Nearby], db: Any, text: str) -> None:
+def test_session_state_lost_with_a_term_raises_connection_lost(nodes: list[Nearby], db: Any, text: str) -> None:
     for _ in range(3):                                       # so that it takes the fast path
         db.sql("SELECT * FROM item WHERE id = ?", [1])
     db.sql(text)

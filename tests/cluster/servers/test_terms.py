@@ -235,7 +235,7 @@ def test_a_request_says_not_leader_only_if_it_has_done_nothing(pair: Pair, text:
         sql.execute("SELECT pg_sleep(600)")
 
 
-def test_the_next_leader_finishes_what_the_last_one_left(pair: Pair) -> None:
+def test_a_new_leader_finishes_index_builds_and_drops_old_temporary_tables(pair: Pair) -> None:
     first, second = pair.dbs
     pair.session().execute("CREATE TEMPORARY TABLE old (n integer); INSERT INTO old VALUES (1)")
     first.sql("INSERT INTO item SELECT generate_series(1, 20000)")

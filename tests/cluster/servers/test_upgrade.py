@@ -28,8 +28,8 @@ def stack() -> Iterator[ExitStack]:
 
 
 @pytest.mark.parametrize("order", [(3, 2, 1), (1, 2, 3)], ids=["the leader last", "the leader first"])
-def test_nothing_acknowledged_is_lost(released: Release, tmp_path: Path, stack: ExitStack,
-                                      order: tuple[int, ...]) -> None:
+def test_a_rolling_upgrade_loses_no_acknowledged_write(released: Release, tmp_path: Path, stack: ExitStack,
+                                                       order: tuple[int, ...]) -> None:
     servers: dict[int, Server] = {}
     for number in (1, 2, 3):
         node, peer = (stack.enter_context(reserve("127.0.0.1")).getsockname()[1] for _ in range(2))
@@ -75,7 +75,7 @@ def test_nothing_acknowledged_is_lost(released: Release, tmp_path: Path, stack: 
     assert len(digests) == 3 and len({*digests.values()}) == 1 and None not in digests.values()
 
 
-def test_a_released_cluster_gets_to_spread_tables(released: Release, tmp_path: Path, stack: ExitStack) -> None:
+def test_an_upgraded_cluster_spreads_tables_after_finalize(released: Release, tmp_path: Path, stack: ExitStack) -> None:
     servers: dict[int, Server] = {}
     for number in (1, 2, 3):
         node, peer = (stack.enter_context(reserve("127.0.0.1")).getsockname()[1] for _ in range(2))

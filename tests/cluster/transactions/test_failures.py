@@ -321,7 +321,7 @@ def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_
 # -------------------------------------------------------------------- read committed
 
 @pytest.mark.parametrize("group", [A, B, ROOT], ids=["written", "read", "the root"])
-def test_claims_are_lost_with_their_leader(group: int) -> None:
+def test_a_leader_change_drops_claims_and_aborts_their_transaction(group: int) -> None:
     with script() as scene:
         record, commit = scene.paused([B1, R1], [A1], isolation="read committed")
         assert [scene.change([], [key], node=3).outcome for key in (A1, B1, R1)] == ["aborted"] * 3
@@ -576,7 +576,7 @@ def test_a_replica_that_differs_from_its_log_is_found() -> None:
         pass
 
 
-def test_an_error_in_a_task_is_found() -> None:
+def test_the_simulation_reports_an_exception_in_a_task_as_a_violation() -> None:
     with (pytest.raises(Violation, match=r"^errors: KeyError"), script() as scene,
           mock.patch.object(Participant, "finish", side_effect=KeyError)):
         scene.wait(scene.change([], [A1, B1]).began + 0.1 - scene.world.now)

@@ -68,7 +68,7 @@ def test_read_skew_is_a_cycle_above_read_committed(level: str, expected: str) ->
 
 
 @pytest.mark.long
-def test_a_real_history_that_claims_too_much_is_found_out(tmp_path: Path) -> None:
+def test_a_read_committed_history_fails_the_serializable_check(tmp_path: Path) -> None:
     """What clients saw at READ COMMITTED does not pass for SERIALIZABLE."""
     server = Server(tmp_path / "data")
     try:

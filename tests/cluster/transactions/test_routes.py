@@ -115,7 +115,7 @@ def test_a_routed_statement_has_its_errors_and_needs_no_coordinator(db: Any, tri
             db.sql("INSERT INTO item VALUES (?)", [key])
 
 
-def test_a_session_keeps_what_its_statements_leave(db: Any) -> None:
+def test_routed_statements_keep_lastval_and_see_the_open_transaction(db: Any) -> None:
     db.sql("CREATE TABLE item (id bigint PRIMARY KEY, n bigserial) PARTITION BY HASH (id)")
     for key in range(40):
         (taken,) = db.sql("INSERT INTO item (id) VALUES (?) RETURNING n", [key]).fetchone()

@@ -272,8 +272,8 @@ def test_a_feed_follows_a_table_into_the_groups_and_back(cluster: list[Nearby]) 
 
 @pytest.mark.parametrize("way", [inside, connect])
 @pytest.mark.parametrize("clause", ["", "PARTITION BY HASH (id)"])
-def test_definitions_get_through_steady_writes(cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch, way: Any,
-                                               clause: str) -> None:
+def test_ddl_completes_despite_steady_writes(cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch, way: Any,
+                                             clause: str) -> None:
     def disturbed(rows: Any, items: Any) -> Any:
         """Another node writes a row during each attempt, until it is kept out."""
         catalog = execute(rows, items)

@@ -68,7 +68,7 @@ def test_new_documents_are_checked(db: Any, name: str) -> None:
     assert [document["owner"] for document in db[name].find()] == ["ada", "bob", "ada", "ada"]
 
 
-def test_a_shared_collection_object_keeps_roles_apart(db: Any) -> None:
+def test_a_collection_object_obeys_the_role_that_was_set_after_its_first_use(db: Any) -> None:
     posts = db["post"]
     assert [posts.find_one({"_id": 2})["owner"] for _ in range(2)] == ["bob"] * 2
     db.sql("SET ROLE member")
@@ -98,7 +98,7 @@ def test_hidden_columns_are_no_fields_and_keep_their_values(db: Any) -> None:
     assert ids(db, "SELECT secret FROM note WHERE id = 1") == [None]
 
 
-def test_the_fields_of_hidden_documents_are_not_known(db: Any) -> None:
+def test_fields_of_hidden_documents_are_not_shown_as_columns(db: Any) -> None:
     ada = user(db)
     assert "diary" in db.sql("TABLE post").names
     assert ada.sql("TABLE post").names == ("_id", "_doc")

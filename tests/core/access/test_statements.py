@@ -21,7 +21,7 @@ def test_wrong_statements_have_their_sqlstates(db: Any, text: str, state: str) -
     assert state_of(db, text) == state
 
 
-def test_rules_are_rolled_back(db: Any) -> None:
+def test_rollback_undoes_changes_of_roles_policies_and_grants(db: Any) -> None:
     db.sql("BEGIN; CREATE ROLE guest; DROP POLICY own ON note; REVOKE ALL ON share FROM member; ROLLBACK")
     assert (ids(user(db)), ids(user(db), "TABLE share")) == ([1, 3], [])
     assert state_of(db, "DROP ROLE guest") == "42704"
@@ -41,7 +41,7 @@ def test_a_policy_depends_on_the_tables_that_it_reads(db: Any) -> None:
     db.sql("DROP OWNED BY member; DROP ROLE member")
 
 
-def test_default_privileges_are_for_later_objects(db: Any) -> None:
+def test_default_privileges_apply_only_to_later_objects(db: Any) -> None:
     db.sql("CREATE TABLE before (); ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO member; CREATE TABLE after ()")
     assert (ids(user(db), "TABLE after"), state_of(user(db), "TABLE before")) == ([], "42501")
 
@@ -63,7 +63,7 @@ def test_a_partition_is_no_way_around_the_policies_of_its_table(db: Any) -> None
 
 @pytest.mark.parametrize(("kind", "own", "other"), [
     ("text", "a", "b"), ("int", "1", "2"), ("bigint", "1", "2"), ("uuid", "0" * 32, "1" * 32), ("char(3)", "a", "b")])
-def test_a_read_by_key_compares_the_owner(db: Any, kind: str, own: str, other: str) -> None:
+def test_a_read_by_key_obeys_an_owner_policy_of_each_type(db: Any, kind: str, own: str, other: str) -> None:
     db.sql(f"""CREATE TABLE t (id int PRIMARY KEY, owner {kind}); GRANT SELECT ON t TO member;
         INSERT INTO t VALUES (1, '{own}'), (2, '{other}'), (3, NULL); ALTER TABLE t ENABLE ROW LEVEL SECURITY;
         CREATE POLICY own ON t USING (owner = (current_setting('request.jwt.claims')::jsonb ->> 'sub')::{kind})""")

@@ -55,7 +55,7 @@ def test_each_subscriber_holds_what_a_fresh_query_gives(db: Any, seed: int, shar
             live.next(0)
 
 
-def test_set_role_keeps_subscribers_apart_and_row_security_reaches_a_reader(db: Any) -> None:
+def test_live_queries_follow_their_role_when_row_security_is_enabled(db: Any) -> None:
     db.sql("ALTER TABLE note DISABLE ROW LEVEL SECURITY")
     whole, read = db.live(QUERIES[0]), db.session(role="reader").live(QUERIES[0])
     db.sql("SET ROLE member")
@@ -66,7 +66,7 @@ def test_set_role_keeps_subscribers_apart_and_row_security_reaches_a_reader(db: 
 
 
 @pytest.mark.parametrize("condition", ["until > now()", "is_early(until)"])
-def test_a_policy_follows_the_clock(db: Any, condition: str) -> None:
+def test_a_live_query_drops_rows_when_a_time_based_policy_expires(db: Any, condition: str) -> None:
     from datetime import UTC, datetime, timedelta
     db.sql("ALTER TABLE note ADD until timestamptz DEFAULT now() + interval '1 hour';"
            "CREATE FUNCTION is_early(timestamptz) RETURNS boolean STABLE LANGUAGE plpgsql AS "

@@ -197,7 +197,7 @@ def test_upserts_and_returning_obey_policies(db: Any) -> None:
     assert state_of(ada, "INSERT INTO note VALUES (8, 'bob') RETURNING id") == "42501"
 
 
-def test_every_run_of_a_change_is_checked(db: Any) -> None:
+def test_policies_check_repeated_batched_and_multi_row_changes(db: Any) -> None:
     ada, insert = user(db), "INSERT INTO note (id, owner) VALUES (?, ?)"
     for number in range(10, 15):
         ada.sql(insert, [number, "ada"])
@@ -239,7 +239,7 @@ def test_caches_keep_roles_and_users_apart(db: Any, executor: str) -> None:
     assert state_of(sessions[2], "SELECT id FROM note WHERE id = ?", 2) == "42501"
 
 
-def test_one_session_changes_its_role_and_claims(db: Any) -> None:
+def test_set_role_and_claims_change_the_visible_rows_until_they_are_reset(db: Any) -> None:
     db.sql("BEGIN; SET LOCAL ROLE member; SET LOCAL request.jwt.claims = '{\"sub\": \"ada\"}'; SAVEPOINT s")
     assert ids(db) == [1, 3]
     db.sql("SET LOCAL request.jwt.claims = '{\"sub\": \"bob\"}'")
@@ -269,7 +269,7 @@ def test_a_change_does_not_commit_after_its_right_is_gone(db: Any, isolation: st
     assert isinstance(error_of(ada.commit), RetryableConflict)
 
 
-def test_the_past_takes_a_grant_and_obeys_the_rules_of_today(db: Any) -> None:
+def test_as_of_reads_need_a_grant_and_obey_current_policies(db: Any) -> None:
     db.sql(f"{SHARING}; INSERT INTO share VALUES (2, 'ada')")
     past, text = db.timestamp, "SELECT id FROM note AS OF SYSTEM TIME ? ORDER BY id"
     db.sql("DELETE FROM share; DELETE FROM note WHERE id = 3")

@@ -46,7 +46,7 @@ def counts(db: Any, *texts: str) -> list[tuple[int, int] | None]:
 
 
 @pytest.mark.parametrize("way", ["opened", "client"])
-def test_each_run_counts_once(request: pytest.FixtureRequest, way: str) -> None:
+def test_statistics_count_each_run_of_a_fast_statement_once(request: pytest.FixtureRequest, way: str) -> None:
     db = request.getfixturevalue(way)
     notes = db["note"]
     for number in range(RUNS):
@@ -78,7 +78,7 @@ def test_clients_of_postgresql_are_counted(opened: phantomdb.Database, port: int
     assert counts(opened, READ, CHANGE, "BEGIN", "COMMIT") == [(RUNS, RUNS), (2 * RUNS, 2 * RUNS), *[(RUNS, 0)] * 2]
 
 
-def test_a_run_counts_for_its_own_role_and_not_inside_another(opened: phantomdb.Database) -> None:
+def test_statistics_count_runs_per_role_and_omit_nested_runs(opened: phantomdb.Database) -> None:
     opened.sql("CREATE ROLE clerk; GRANT SELECT ON item TO clerk")
     opened.sql(f"DO $$ BEGIN FOR i IN 1..5 LOOP EXECUTE '{READ}' USING 1; END LOOP; END $$")
     for role, runs in (("NONE", 3), ("clerk", 4), ("NONE", 2)):

@@ -31,11 +31,11 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
     ("sql", "SELECT a IN (1, 2, 3), '\ud800'", "SELECT a IN ($1), $2"),
     ("sql", "SELECT x'ff', a -1 WHERE a = -1 AND b IN (-2, 3)", "SELECT $1, a -$2 WHERE a = $3 AND b IN ($4)"),
     ("graphql", '{ a1(b: "x\\"y", c: 3, d: """z"z""", e: $e) # why\n}', "{ a1(b: $1, c: $2, d: $3, e: $e) }")])
-def test_texts_lose_their_values(language: str, text: str, expected: str) -> None:
+def test_normalizing_replaces_literals_with_placeholders(language: str, text: str, expected: str) -> None:
     assert normalized(language, text) == expected
 
 
-def test_runs_are_summed_up(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pg_stat_statements_sums_runs_and_is_bounded(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     db.sql("CREATE EXTENSION pg_stat_statements; SELECT pg_stat_statements_reset()")
     text = "SELECT pg_sleep(0.01), 1 / {} FROM generate_series(1, {})"
     db.sql(text.format(1, 3))

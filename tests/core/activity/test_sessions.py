@@ -44,7 +44,7 @@ def test_a_statement_is_seen_and_stopped(db: phantomdb.Database, pool: ThreadPoo
         db.sql(f"SELECT pg_{function}_backend(pg_backend_pid())")
 
 
-def test_other_languages_are_stopped(db: phantomdb.Database, pool: ThreadPoolExecutor) -> None:
+def test_cancel_backend_stops_graphql_and_document_calls(db: phantomdb.Database, pool: ThreadPoolExecutor) -> None:
     db.sql("CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(120); RETURN NEW; END';"
            "CREATE TRIGGER slow BEFORE INSERT OR UPDATE ON item FOR EACH ROW EXECUTE FUNCTION slow()")
     mutation = pool.submit(db.graphql, "mutation { insertItem(rows: {id: 2}) { id } }")
@@ -98,7 +98,7 @@ def test_an_idle_program_keeps_its_lock_until_its_next_statement(db: phantomdb.D
     assert db.sql("SELECT count(*) FROM pg_locks").scalar() == 0
 
 
-def test_a_session_of_graphql_goes_on_after_it_was_told(db: phantomdb.Database) -> None:
+def test_a_terminated_graphql_session_reports_it_and_works_after_rollback(db: phantomdb.Database) -> None:
     session = db.session()
     session.begin()
     db.sql("SELECT pg_terminate_backend(?)", [session.backend.number])

@@ -64,7 +64,7 @@ def state(db: phantomdb.Database) -> object:
     return dict(db.kv.scan()), {name: list(db[name].find()) for name in db.list_collection_names()}
 
 
-def test_every_moment_comes_back_though_the_database_keeps_no_versions(db: phantomdb.Database, place: Folder) -> None:
+def test_restore_reaches_every_moment_without_retained_versions(db: phantomdb.Database, place: Folder) -> None:
     steps = [
         lambda: db.sql("CREATE TABLE t (id serial PRIMARY KEY, v text); INSERT INTO t (v) VALUES ('a'), ('b')"),
         lambda: db.sql("CREATE INDEX ON t (v); UPDATE t SET v = 'c' WHERE id = 1"),
@@ -146,7 +146,7 @@ def test_an_upload_that_breaks_off_is_not_believed(db: phantomdb.Database, place
     assert keys_at(place) == before | {b"new": b""}
 
 
-def test_old_files_go_but_not_what_the_oldest_kept_moment_needs(db: phantomdb.Database, place: Folder) -> None:
+def test_pruning_keeps_the_files_that_retained_moments_need(db: phantomdb.Database, place: Folder) -> None:
     moments = []
     with closing(Writer(db.store, place)) as writer:
         for number in range(4):
@@ -199,7 +199,7 @@ def test_two_writers_of_one_history_may_overlap(db: phantomdb.Database, place: F
     assert keys_at(place) == {b"k": b"4"}
 
 
-def test_damage_is_passed_by_or_named(db: phantomdb.Database, place: Folder, tmp_path: Path) -> None:
+def test_restore_falls_back_or_fails_on_damaged_files(db: phantomdb.Database, place: Folder, tmp_path: Path) -> None:
     with closing(Writer(db.store, place)) as writer:
         for value in (b"1", b"2"):
             writer.add_base()

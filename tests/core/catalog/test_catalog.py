@@ -148,7 +148,7 @@ def test_a_change_leaves_the_catalog_before_as_it_was() -> None:
     assert not after.is_taken(PUBLIC_ID, "renamed") and not after.is_taken(PUBLIC_ID, "item_pkey")
 
 
-def test_versions_name_the_content() -> None:
+def test_each_catalog_change_gets_a_distinct_higher_version() -> None:
     before = fresh()
     one, other = with_table(before), with_table(before)
     assert before.version < one.version != other.version > before.version
@@ -285,7 +285,7 @@ def test_a_transaction_keeps_its_catalog_beyond_the_retention_window(opened: Ope
     assert names(cache.at(db.transaction())) == ["a", "b"]
 
 
-def test_unchanged_means_the_same_object(db: phantomdb.Database) -> None:
+def test_the_cache_returns_the_same_object_for_an_unchanged_catalog(db: phantomdb.Database) -> None:
     cache = cache_of(db)
     make(db, cache, "a")
     first = cache.at(db.transaction())
@@ -369,7 +369,7 @@ def test_opening_writes_nothing(db: phantomdb.Database) -> None:
     assert db.timestamp == before
 
 
-def test_what_is_dropped_leaves_nothing(db: phantomdb.Database) -> None:
+def test_dropping_a_table_removes_its_sequence_counters_and_statistics(db: phantomdb.Database) -> None:
     sequences, cache = SequenceStore(db.store), cache_of(db)
     keys = KeySpace(db.store.engine, CATALOG_PREFIX)
     with db.transaction() as txn:

@@ -191,7 +191,7 @@ def test_old_bytes_are_read_by_a_class_with_a_new_field(monkeypatch: pytest.Monk
             cached.cache_clear()
 
 
-def test_what_only_equals_a_default_is_kept() -> None:
+def test_a_value_equal_to_the_default_but_of_another_type_is_kept() -> None:
     made = objects.ColumnStatistics(0.0, 1.0, average_bytes=8)
     assert same(decode(encode(made), objects.ColumnStatistics), made)
 
@@ -207,7 +207,7 @@ def test_defaults_take_no_space() -> None:
     IndexColumn(path=["a"]), Index(1, "a", (5,)), IndexColumn(path=(1.5,)),              # type: ignore[arg-type]
     "half \ud800",
 ], ids=lambda wrong: repr(wrong)[:15])
-def test_what_could_not_be_read_is_not_written(wrong: object) -> None:
+def test_encoding_an_unsupported_or_mistyped_value_is_refused(wrong: object) -> None:
     with pytest.raises(InvalidArgument):
         encode(wrong)
 

@@ -162,7 +162,7 @@ def test_a_table_may_be_as_large_as_the_limits() -> None:
     assert len(table.columns) == 1600 and len(table.primary_key) == 32
 
 
-def test_a_key_said_twice_is_one() -> None:
+def test_duplicate_key_definitions_make_one_index() -> None:
     _, table = make(fresh(), "t", KeyDefinition(("a",)), PRIMARY, KeyDefinition(("b",), "named"), KeyDefinition(("b",)),
                     KeyDefinition(("c",)), KeyDefinition(("c",)))
     assert [index.name for index in table.indexes] == ["named", "t_c_key"]

@@ -34,7 +34,7 @@ def take(store: SequenceStore, sequence: Sequence, count: int) -> list[int]:
     return [store.next(sequence) for _ in range(count)]
 
 
-def test_values_follow_each_other(db: phantomdb.Database) -> None:
+def test_values_follow_the_start_and_increment_of_their_sequence(db: phantomdb.Database) -> None:
     store = counters(db)
     assert take(store, PLAIN, 100) == list(range(1, 101))
     assert take(store, Sequence(8, 2, "other", start=5, increment=10), 3) == [5, 15, 25]
@@ -120,7 +120,7 @@ def test_row_ids_skip_those_that_another_has_reserved(db: phantomdb.Database) ->
     assert counters(db).next_row_ids(30).start >= run.stop
 
 
-def test_a_rollback_gives_no_value_back(db: phantomdb.Database) -> None:
+def test_a_value_taken_in_a_rolled_back_transaction_is_not_reused(db: phantomdb.Database) -> None:
     store = counters(db)
     with pytest.raises(KeyError), db.transaction() as txn:
         txn.kv.put(b"a", b"%d" % store.next(PLAIN))
@@ -128,7 +128,7 @@ def test_a_rollback_gives_no_value_back(db: phantomdb.Database) -> None:
     assert store.next(PLAIN) == 2
 
 
-def test_nothing_is_lost_at_a_clean_end(opened: Opener) -> None:
+def test_a_clean_close_leaves_no_gap_in_sequences_and_ids(opened: Opener) -> None:
     with opened() as db:
         store = counters(db)
         assert take(store, PLAIN, 5) == [1, 2, 3, 4, 5]
@@ -195,7 +195,7 @@ def test_one_thread_reserves_at_a_time(db: phantomdb.Database, monkeypatch: pyte
 
 @settings(max_examples=25, deadline=None)
 @given(st.lists(st.tuples(st.sampled_from(["take", "crash", "close", "rows", "id"]), st.integers(1, 80)), max_size=12))
-def test_no_value_twice_over_crashes(steps: list[tuple[str, int]]) -> None:
+def test_no_value_is_given_out_twice_across_crashes(steps: list[tuple[str, int]]) -> None:
     """A crash is a copy of the disk without what was not synced; the database is opened again on it."""
     disk = MemoryFileSystem()
     db = disks.opened(disk)

@@ -34,7 +34,7 @@ def db(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Any]:
         yield db
 
 
-def test_a_collection_goes_out_and_comes_in(db: Any, tmp_path: Path) -> None:
+def test_a_collection_survives_export_and_import_as_json_lines(db: Any, tmp_path: Path) -> None:
     path = str(tmp_path / "c.jsonl")
     db.collection("c").insert_many(DOCUMENTS)
     assert db.sql("COPY c TO ? (FORMAT jsonl)", [path]).row_count == 2

@@ -91,7 +91,7 @@ def test_a_delimiter_at_the_end_of_a_line_is_ignored(database: phantomdb.Databas
     ("1\ta\t1\n2\t\\xff\t1\n", e.CharacterNotInRepertoire, "line 2"),
     ("1\ta\\\nb\t1\n", e.BadFileFormat, "line 1: a line break after a backslash"),
 ])
-def test_what_is_wrong_is_named_and_nothing_is_loaded(database: phantomdb.Database, tmp_path: Path, text: str | bytes,
+def test_a_bad_line_is_reported_and_nothing_is_loaded(database: phantomdb.Database, tmp_path: Path, text: str | bytes,
                                                        kind: type[Exception], message: str) -> None:
     path = write(tmp_path, text)
     with pytest.raises(kind, match=message):
@@ -214,7 +214,7 @@ def test_copy_reads_json_lines(database: phantomdb.Database, tmp_path: Path) -> 
             database.sql(f"COPY j FROM '{write(tmp_path, text)}' (FORMAT jsonl)")
 
 
-def test_parquet_goes_by_name(database: phantomdb.Database, tmp_path: Path) -> None:
+def test_copy_matches_parquet_columns_by_name(database: phantomdb.Database, tmp_path: Path) -> None:
     path = str(tmp_path / "x.parquet")
     database.sql(f"COPY (SELECT 'x' AS b, 7 AS a) TO '{path}' (FORMAT parquet)")
     assert database.sql(f"COPY t FROM '{path}' (FORMAT parquet)").row_count == 1
@@ -269,7 +269,7 @@ KINDS = {
 @given(data=st.lists(st.tuples(*[kind | st.none() for kind in KINDS.values()]), max_size=8),
        form=st.sampled_from(["text", "csv", "jsonl", "parquet"]))
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-def test_what_goes_out_comes_in_again(database: phantomdb.Database, tmp_path: Path, data: list[Any], form: str) -> None:
+def test_copy_round_trips_all_types(database: phantomdb.Database, tmp_path: Path, data: list[Any], form: str) -> None:
     columns = ("i int, f double precision, n numeric(9,2), s text, d date, m timestamp, o boolean, y bytea, u uuid, "
                "l int[]")
     database.sql(f"DROP TABLE IF EXISTS x; DROP TABLE IF EXISTS y; CREATE TABLE x (row int PRIMARY KEY, {columns}); "
@@ -470,7 +470,7 @@ def test_a_large_load_notices_what_others_do(database: phantomdb.Database, chang
 
 
 @pytest.mark.usefixtures("large")
-def test_readers_see_all_or_nothing(database: phantomdb.Database) -> None:
+def test_an_older_transaction_sees_none_of_a_large_load_and_conflicts(database: phantomdb.Database) -> None:
     txn = database.transaction()
     assert txn.sql("SELECT count(*) FROM t").scalar() == 0
     database.load("t", numbers(300))
@@ -497,7 +497,7 @@ def test_a_load_may_exceed_the_memory_of_a_transaction(tmp_path: Path) -> None:
 
 @given(pairs=st.lists(st.lists(st.tuples(st.binary(max_size=4), st.binary(max_size=3)), max_size=9), max_size=9),
        limit=st.sampled_from([1, 700, 1 << 20]))
-def test_runs_come_out_in_order(pairs: list[list[tuple[bytes, bytes]]], limit: int) -> None:
+def test_sorted_runs_yield_all_pairs_in_key_order(pairs: list[list[tuple[bytes, bytes]]], limit: int) -> None:
     with SortedRuns(limit) as runs:
         for batch in pairs:
             runs.add(batch)

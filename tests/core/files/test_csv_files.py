@@ -28,8 +28,8 @@ def loaded(path: Path, form: FileFormat = FORM) -> list[tuple[str | None, ...]]:
 
 @given(rows=st.lists(st.tuples(CELLS, CELLS, CELLS), min_size=1, max_size=12), end=st.sampled_from(["\n", "\r\n"]),
        size=st.integers(1, 60), encoding=st.sampled_from(["utf-8", "cp1252"]))
-def test_cells_stay_as_they_were(tmp_path_factory: pytest.TempPathFactory, rows: list[tuple[str, ...]], end: str,
-                                 size: int, encoding: str) -> None:
+def test_cells_load_at_any_block_size(tmp_path_factory: pytest.TempPathFactory, rows: list[tuple[str, ...]], end: str,
+                                      size: int, encoding: str) -> None:
     text = io.StringIO(newline="")
     csv.writer(text, lineterminator=end, quoting=csv.QUOTE_ALL).writerows([("x", "y", "z"), *rows])
     path = tmp_path_factory.mktemp("csv") / "a.csv"
@@ -40,7 +40,7 @@ def test_cells_stay_as_they_were(tmp_path_factory: pytest.TempPathFactory, rows:
 
 
 @given(st.text(st.sampled_from('a",\r\n'), max_size=30))
-def test_records_end_where_they_begin(text: str) -> None:
+def test_record_ends_are_the_same_found_one_by_one_or_all_at_once(text: str) -> None:
     """One by one or all at once: the same places."""
     data = text.encode()
     last, _, _ = records_end(data, 44, 34)
@@ -67,7 +67,7 @@ def test_an_open_quote_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
         loaded(path)
 
 
-def test_an_open_quote_takes_no_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unclosed_quote_is_reported_in_bounded_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The rest of the file is looked through, not gathered."""
     monkeypatch.setattr(csv_files, "BLOCK_BYTES", 1000)
     sizes: list[int] = []

@@ -93,7 +93,7 @@ def test_printed_tables_are_read(tmp_path: Path, text: str) -> None:
     assert read(tmp_path, "| a | b |\n|---|---|\n| x\\|y | &lt;i&gt; |\n", "data.md").rows == [("x|y", "<i>")]
 
 
-def test_what_was_guessed_is_said(tmp_path: Path) -> None:
+def test_each_guess_about_a_file_is_reported_in_the_notes(tmp_path: Path) -> None:
     for data, words in ((TABLE.encode("cp1252"), "Windows-1252 (--encoding NAME"), (f"A title\n{TABLE}", "line 2"),
                         (f"{TABLE},,\n", "1 empty row passed over (--skip 0"),
                         ("1,a\n2,b\n", "--header says otherwise"),
@@ -142,7 +142,7 @@ def test_all_cells_of_a_column_decide_its_spelling(tmp_path: Path) -> None:
     assert '"01/02/2024" is read with the day first (--dates mdy says otherwise)' in found.notes
 
 
-def test_what_nothing_decides_is_asked_for(tmp_path: Path) -> None:
+def test_ambiguous_dates_and_decimals_are_refused_with_the_deciding_option(tmp_path: Path) -> None:
     with pytest.raises(AmbiguousFile, match=r'^line 3: "01/02/2024" in column day .* --dates dmy or --dates mdy'):
         read(tmp_path, "id,day\n1,05/05/2024\n2,01/02/2024\n")
     with pytest.raises(AmbiguousFile, match=r'^line 2: "1.500" in column n .* --decimal \. or --decimal ,'):
@@ -292,7 +292,7 @@ def test_formulas_without_results_are_reported(tmp_path: Path) -> None:
     (b"\x1f\x8b\x08\x00broken", "damaged"), (b"PK\x03\x04broken", "damaged"),
     (b"ORC" + bytes(50), "neither text"), (b"\x89PNG\r\n\x1a\n" + bytes(range(32)), "neither text"),
 ])
-def test_other_files_are_named(tmp_path: Path, data: bytes, message: str) -> None:
+def test_unsupported_and_damaged_files_are_refused_with_their_kind(tmp_path: Path, data: bytes, message: str) -> None:
     with pytest.raises(BadFileFormat, match=message):
         read(tmp_path, data)
 

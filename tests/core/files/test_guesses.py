@@ -67,7 +67,7 @@ def test_short_first_rows_are_no_title(load: Any, rows: list[list[Any]]) -> None
 
 
 @pytest.mark.parametrize("title", ["Report\n", "Account,123\nPeriod,2024-01-31\n", "2024-01-31,Report\n\n"])
-def test_a_title_is_still_one(load: Any, title: str) -> None:
+def test_title_lines_above_the_header_are_skipped(load: Any, title: str) -> None:
     assert load(f"{title}id,name,n\n1,a,2\n2,b,3\n3,c,4\n") == [(1, "a", 2), (2, "b", 3), (3, "c", 4)]
 
 

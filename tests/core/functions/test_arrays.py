@@ -159,7 +159,7 @@ def test_string_to_array_splits_and_marks_nulls(text: str | None, separator: str
 
 
 @given(st.lists(st.integers(0, 5) | st.none(), max_size=6), st.integers(0, 5) | st.none())
-def test_search_and_removal_agree(items: list[int | None], wanted: int | None) -> None:
+def test_array_position_remove_and_any_agree_with_array_positions(items: list[int | None], wanted: int | None) -> None:
     positions = call("array_positions", (INTS, items), (INT, wanted))
     assert call("array_position", (INTS, items), (INT, wanted)) == (positions[0] if positions else None)
     assert len(call("array_remove", (INTS, items), (INT, wanted))) == len(items) - len(positions)

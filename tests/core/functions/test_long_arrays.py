@@ -40,7 +40,7 @@ def test_long_arrays_give_the_answers_of_a_plain_search(db: phantomdb.Database, 
         assert found == {n: expected(n) for n in range(1, last + 1)}
 
 
-def test_one_array_is_read_once(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_array_is_not_indexed_for_each_row(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     made: list[int] = []
 
     def counted(items: list[Any], key: Any, make: Any = long_arrays._positions) -> Any:

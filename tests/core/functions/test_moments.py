@@ -135,7 +135,7 @@ def test_months_keep_the_day_or_end_the_month(moment: datetime, months: int) -> 
 
 
 @given(st.datetimes(), st.datetimes())
-def test_difference_and_age_lead_back(a: datetime, b: datetime) -> None:
+def test_adding_a_difference_inverts_it_and_age_is_antisymmetric(a: datetime, b: datetime) -> None:
     assert arithmetic.add(b, arithmetic.difference(a, b)) == a
     low, high = min(a, b), max(a, b)
     age = arithmetic.age(high, low)
@@ -202,7 +202,7 @@ def test_extract_refuses_fields_that_a_type_lacks(field: str, type_: Type, momen
         call("extract", (TEXT, field), (type_, moment))
 
 
-def test_date_part_of_a_date_has_a_clock() -> None:
+def test_the_hour_of_a_date_is_zero() -> None:
     assert call("date_part", (TEXT, "hour"), (DATE, "2001-02-16")) == 0.0
 
 
@@ -368,7 +368,7 @@ def test_an_unknown_zone_is_refused(zone: str) -> None:
         call("at time zone", (TIMESTAMP, "2001-02-16 20:38:40"), (TEXT, zone))
 
 
-def test_interval_zone_has_no_days() -> None:
+def test_at_time_zone_refuses_an_interval_with_days() -> None:
     with pytest.raises(InvalidParameterValue):
         call("at time zone", (TIMESTAMP, "2001-02-16 20:38:40"), (INTERVAL, "1 day"))
 
@@ -394,7 +394,7 @@ def test_the_clock_functions_give_the_transactions_time() -> None:
             call("current_timestamp", (INT, -1))
 
 
-def test_all_moments_are_finite() -> None:
+def test_isfinite_is_true_for_an_ordinary_date_and_interval() -> None:
     assert call("isfinite", (DATE, "2001-02-16")) is True
     assert call("isfinite", (INTERVAL, "4 hours")) is True
 
@@ -544,20 +544,20 @@ def test_to_timestamp_refuses_wrong_input(text: str, template: str, error: type[
 
 
 @given(st.datetimes())
-def test_what_to_char_writes_to_timestamp_reads(moment: datetime) -> None:
+def test_to_timestamp_inverts_to_char(moment: datetime) -> None:
     template = "YYYY-MM-DD HH24:MI:SS.US"
     text = call("to_char", (TIMESTAMP, moment), (TEXT, template))
     assert call("to_timestamp", (TEXT, text), (TEXT, template)) == moment.replace(tzinfo=UTC)
 
 
 @given(st.decimals(-99999, 99999, places=3))
-def test_what_to_char_writes_to_number_reads(number: Decimal) -> None:
+def test_to_number_inverts_to_char(number: Decimal) -> None:
     for template in ("S99999.999", "99G999D999MI", "00000.000PR"):
         text = call("to_char", (NUMERIC, number), (TEXT, template))
         assert call("to_number", (TEXT, text), (TEXT, template)) == number
 
 
-def test_to_number_has_room_for_its_digits_only() -> None:
+def test_to_number_refuses_more_integer_digits_than_its_template_has() -> None:
     with pytest.raises(NumericValueOutOfRange):
         # digits before the point that stand in places after it
         call("to_number", (TEXT, "123"), (TEXT, "9.99"))

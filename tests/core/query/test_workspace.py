@@ -41,7 +41,7 @@ def test_spilled_rows_come_back_in_parts(rows: list[tuple[int, bytes]]) -> None:
     assert [list(part) for part in spilled.parts()] == [part for part in parts if part]
 
 
-def test_files_are_bounded_and_leave_nothing(tmp_path: Path) -> None:
+def test_spill_files_are_unlisted_and_refused_beyond_their_limit(tmp_path: Path) -> None:
     workspace = Workspace(1000, 50_000, str(tmp_path))
     found = workspace.sort([(number % 7, b"x" * 100) for number in range(300)], lambda item: item[0], pack, unpack)
     assert next(found)[0] == 0

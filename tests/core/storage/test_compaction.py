@@ -218,7 +218,7 @@ def deeper_ranges(data: Data, count: int) -> list[tuple[bytes, bytes]]:
                            Data([(b"b", 5, PUT, b"old")])],
                "horizon": 8, "snapshots": [], "as_tables": [True, True], "input_cuts": [], "deeper_tables": 1,
                "target_bytes": 1, "parts": [b"b"]})
-def test_no_reader_notices_and_nothing_else_stays(shared_shop: Shop, plan: dict[str, Any]) -> None:
+def test_compaction_preserves_every_read_and_drops_all_else(shared_shop: Shop, plan: dict[str, Any]) -> None:
     shop = shared_shop
     *sources, deep = plan["history"]
     snapshots, horizon = plan["snapshots"], plan["horizon"]
@@ -348,7 +348,7 @@ def test_pieces_of_a_tombstone_are_joined_again(shop: Shop) -> None:
 
 @pytest.mark.parametrize("operation", ["open", "pwrite", "sync", "sync_dir"])
 @pytest.mark.parametrize("after", [0, 2])
-def test_failure_leaves_nothing_behind(operation: str, after: int) -> None:
+def test_a_failed_compaction_leaves_no_files(operation: str, after: int) -> None:
     disk = MemoryFileSystem()
     disk.make_dir("/d")
     faulty = FaultyFileSystem(disk)

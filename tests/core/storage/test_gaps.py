@@ -58,7 +58,7 @@ def test_an_old_snapshot_sees_what_was_there() -> None:
             assert len(list(old.scan())) == len(list(txn.kv.scan())) == COUNT
 
 
-def test_a_transaction_knows_its_own_gaps() -> None:
+def test_scans_follow_a_transactions_own_deletes_puts_and_rollback() -> None:
     with opened() as db:
         db.kv.write([(key(number), b"") for number in range(COUNT)])
         with db.transaction() as txn:
@@ -82,7 +82,7 @@ def test_rows_loaded_into_a_gap_are_seen() -> None:
         assert len(list(db.kv.scan())) == COUNT // 100
 
 
-def test_each_job_is_taken_once() -> None:
+def test_concurrent_workers_take_each_key_of_a_queue_once() -> None:
     """By several workers, while others come in, some of them in front."""
     with opened() as db:
         db.kv.write([(key(2 * number), b"job") for number in range(COUNT)])

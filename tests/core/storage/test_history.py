@@ -352,7 +352,7 @@ def test_watch_catches_up_from_versions_after_reopening(opened: Opener) -> None:
     assert list(db.watch(timestamps[3], timeout_s=0.05)) == got[4:]
 
 
-def test_a_feed_that_reaches_too_far_back_is_lost(opened: Opener) -> None:
+def test_a_feed_from_before_the_retained_history_raises_feed_lost(opened: Opener) -> None:
     db = opened(retention_s=0)
     db.kv.put(b"a", b"0")
     start = db.timestamp
@@ -393,7 +393,7 @@ def test_an_open_feed_does_not_hold_up_closing(opened: Opener) -> None:
     assert [type(error) for error in failures] == [DatabaseClosed]
 
 
-def test_a_feed_that_is_given_up_keeps_nothing(db: phantomdb.Database) -> None:
+def test_a_dropped_or_exhausted_feed_releases_its_snapshot(db: phantomdb.Database) -> None:
     feed = db.watch()
     assert db.stats()["snapshots"] == 1
     del feed

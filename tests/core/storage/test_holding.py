@@ -48,7 +48,7 @@ READS: dict[str, Callable[[Any], object]] = {
 
 
 @pytest.mark.parametrize("name", READS)
-def test_others_wait_from_the_second_try_on(db: Any, name: str) -> None:
+def test_from_its_second_attempt_run_blocks_writers_of_what_it_read(db: Any, name: str) -> None:
     """As often as it is tried, somebody changes what it has read before it goes on."""
     tries = []
     with ThreadPoolExecutor(1) as pool:
@@ -68,7 +68,7 @@ def test_others_wait_from_the_second_try_on(db: Any, name: str) -> None:
     assert rows(db) == [(1, 20 + (name == "a change")), (2, 100)]
 
 
-def test_a_row_that_would_be_new_waits(db: Any) -> None:
+def test_from_its_second_attempt_run_blocks_inserts_into_what_it_scanned(db: Any) -> None:
     tries = []
     with ThreadPoolExecutor(1) as pool:
         def work(txn: Any) -> None:
@@ -86,7 +86,7 @@ def test_a_row_that_would_be_new_waits(db: Any) -> None:
     assert rows(db) == [(1, 3), (2, 3), (11, 3), (12, 0)]
 
 
-def test_what_takes_long_holds_up_nobody(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_run_past_its_hold_limit_does_not_block_writers(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     set_hold_max(monkeypatch, 0.0)
     tries = []
 
@@ -182,7 +182,7 @@ def test_one_of_two_deadlocked_functions_runs_again(db: Any) -> None:
     assert rows(db) == [(1, 100), (2, 100)]
 
 
-def test_keys_and_documents_count_as_well(db: Any) -> None:
+def test_concurrent_runs_lose_no_increment_of_keys_or_documents(db: Any) -> None:
     """They are looked at again before the next statement, and at the commit."""
     db.kv.put(b"a", b"0")
     place = db.collection("place")

@@ -240,7 +240,7 @@ def test_an_iterator_that_fails_adds_nothing() -> None:
 # ------------------------------------------------------------------ beside others
 
 @PARTITIONS
-def test_writers_and_readers_go_on(partitions: int) -> None:
+def test_concurrent_readers_see_ingests_and_writes_whole_and_in_order(partitions: int) -> None:
     """Readers see none or all of each ingest, and never an older one again; no write is lost."""
     failures: list[str] = []
     stop = threading.Event()
@@ -418,7 +418,7 @@ def test_a_feed_sees_an_ingest_after_reopening() -> None:
         assert batches(db.watch(start, timeout_s=0)) == [(b"b", b"c"), (b"d",)]
 
 
-def test_a_feed_of_another_keyspace_goes_past_it() -> None:
+def test_a_feed_skips_an_ingest_into_another_keyspace() -> None:
     with opened(MemoryFileSystem()) as db:
         feed = db.watch(timeout_s=0.1)
         assert db.store.ingest(0x7A, [(b"a", b"1")]) == 1
@@ -493,7 +493,7 @@ def test_a_crash_leaves_all_or_nothing(partitions: int) -> None:
 
 @pytest.mark.long
 @PARTITIONS
-def test_long_a_crash_leaves_all_or_nothing(partitions: int) -> None:
+def test_a_crash_at_every_step_of_an_ingest_leaves_all_or_nothing(partitions: int) -> None:
     assert crash_points(partitions, 1, 0) > 50
 
 

@@ -144,7 +144,7 @@ def test_large_statements_work_at_read_committed() -> None:
         assert db.sql(pages).fetchall() == [(2, 1000), (3, 4000), (8, 1)]
 
 
-def test_each_change_is_told_once() -> None:
+def test_a_feed_delivers_a_large_transaction_as_one_batch() -> None:
     with opened() as db:
         db.kv.put(key(1), b"old")
         start = db.timestamp

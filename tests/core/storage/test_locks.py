@@ -92,7 +92,7 @@ def test_only_one_holds_a_key() -> None:
     assert is_empty(table)
 
 
-def test_first_come_first_served() -> None:
+def test_waiters_get_a_lock_in_order_of_arrival() -> None:
     table, holder = LockTable(), Owner(0)
     table.acquire(holder, b"k", 0)
     attempts = []
@@ -135,7 +135,7 @@ def test_time_limit_names_the_key_and_the_wait() -> None:
     table.acquire(other, b"\x01" + b"k" * 200, 0)       # nothing was left behind
 
 
-def test_no_time_to_wait_fails_at_once_and_endless_time_is_allowed() -> None:
+def test_a_zero_timeout_fails_at_once_and_an_infinite_one_waits() -> None:
     table, holder, other = LockTable(), Owner(1), Owner(2)
     table.acquire(holder, b"k", 0)
     with pytest.raises(RetryableConflict):
@@ -148,7 +148,7 @@ def test_no_time_to_wait_fails_at_once_and_endless_time_is_allowed() -> None:
 
 @pytest.mark.parametrize("size", [2, 3, 5])
 @pytest.mark.parametrize("youngest", [0, 1, -1])
-def test_the_youngest_of_a_circle_is_sent_back_at_once(size: int, youngest: int) -> None:
+def test_the_youngest_owner_in_a_deadlock_gets_a_conflict(size: int, youngest: int) -> None:
     table = LockTable()
     owners = [Owner(age) for age in range(size)]
     owners[youngest].age = 100
@@ -241,7 +241,7 @@ def test_an_owner_waits_in_one_thread_only() -> None:
     assert attempt.finish() is None
 
 
-def test_many_owners_and_few_keys_all_come_through() -> None:
+def test_contending_owners_hold_keys_exclusively_and_all_finish() -> None:
     table, keys = LockTable(), [b"a", b"b", b"c", b"d"]
     done: list[int] = []
     owned: dict[bytes, Owner] = {}

@@ -349,7 +349,7 @@ def test_appends_after_a_failed_roll_never_go_to_the_old_manifest() -> None:
         assert reopened(BridgedFileSystem(disk.crash_image(mode))) == tree
 
 
-def test_a_full_disk_is_survived() -> None:
+def test_an_append_to_a_full_disk_fails_and_succeeds_once_there_is_space() -> None:
     disk, files = new_disk()
     manifest = create(files)
     tree = manifest.append(EDITS[0])

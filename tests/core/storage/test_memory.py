@@ -83,7 +83,7 @@ print(memory("VmHWM") - base)
 
 @pytest.mark.skipif("libasan" in os.environ.get("LD_PRELOAD", ""),
                     reason="AddressSanitizer's shadow memory and quarantine are not ours; every other run measures it")
-def test_the_sum_stays_inside_the_budgets(tmp_path: Path) -> None:
+def test_peak_memory_stays_within_the_budgets_during_a_large_fill(tmp_path: Path) -> None:
     """A million entries, 116 MB, through 16 MiB of memtables and 32 MiB of cache; 64 MiB are for all the rest."""
     options = {"memtable_bytes": 16 * MIB, "block_cache_bytes": 32 * MIB, "durability": "none"}
     done = subprocess.run([sys.executable, "-c", PROGRAM, str(tmp_path), json.dumps(options)], text=True,

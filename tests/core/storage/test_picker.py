@@ -82,7 +82,7 @@ def test_level_0_merges_into_the_bottom_of_a_small_tree_newest_first() -> None:
     assert found.input_bytes == 6 * MB
 
 
-def test_the_hull_of_level_0_counts_not_each_table() -> None:
+def test_a_level_0_compaction_takes_tables_under_the_gaps_between_its_inputs() -> None:
     """Between two tables of level 0 an output may lie over the gap."""
     found = picked(table(1, 0, "a", "b"), table(2, 0, "a", "b"), table(3, 0, "m", "n"), table(4, 0, "m", "n"),
                    table(9, 4, "b", "c"), table(8, 4, "f", "g"), table(7, 4, "n", "n"))
@@ -144,7 +144,7 @@ def wide_tree(*more: TableMeta) -> tuple[TableMeta, ...]:
             *(table(50 + n, 3, letters[3 * n] + "n", letters[3 * n + 2] + "a") for n in range(6)), *more)
 
 
-def test_a_level_over_its_target_gives_round_robin() -> None:
+def test_tables_of_a_level_over_its_target_are_picked_round_robin() -> None:
     found = picked(*wide_tree())
     assert (found.kind, found.input_level, found.output_level) == ("level", 3, 4)
     assert numbers(found) == [[50], [20, 21, 22]]
@@ -154,20 +154,20 @@ def test_a_level_over_its_target_gives_round_robin() -> None:
     assert numbers(picked(*wide_tree(), pointers={3: b"zz"})) == [[50], [20, 21, 22]]
 
 
-def test_what_is_busy_is_passed_over() -> None:
+def test_busy_tables_are_not_picked() -> None:
     assert numbers(picked(*wide_tree(), busy={50})) == [[51], [23, 24, 25]]
     assert numbers(picked(*wide_tree(), busy={21, 51})) == [[52], [26, 27, 28]]
     assert pick(3, drawn(*wide_tree()), SMALL, busy=set(range(50, 56))) is None
 
 
-def test_neighbours_that_need_nothing_more_come_along() -> None:
+def test_neighbouring_tables_are_added_if_they_overlap_no_further_table() -> None:
     levels = (table(1, 4, "a", "f", 16), table(2, 4, "g", "z", 4),
               table(3, 3, "b", "c", 3), table(4, 3, "d", "e", 3), table(5, 3, "f", "g", 3))
     assert numbers(picked(*levels)) == [[3], [1]]        # with 4 comes 5, which needs 2
     assert numbers(picked(*levels[:4], table(5, 3, "h", "i", 3))) == [[3, 4], [1]]
 
 
-def test_a_table_over_nothing_moves() -> None:
+def test_a_table_that_overlaps_nothing_below_is_a_trivial_move() -> None:
     found = picked(*wide_tree(table(60, 3, "A", "B")))
     assert (found.kind, numbers(found), found.output_level) == ("trivial_move", [[60]], 4)
 
@@ -179,7 +179,7 @@ def test_the_most_urgent_level_comes_first() -> None:
     assert picked(*wide_tree(*fresh), busy={7}).input_level == 3
 
 
-def test_deeper_ranges_say_where_deletes_must_stay() -> None:
+def test_a_pick_lists_the_key_ranges_that_overlap_it_in_deeper_levels() -> None:
     found = picked(table(1, 1, "c", "p"), table(2, 2, "c", "d"), table(3, 3, "a", "e"), table(4, 4, "d", "g"),
                    table(5, 4, "k", "l"), table(6, 4, "q", "r"))
     assert (found.kind, found.output_level) == ("level", 2)
@@ -263,7 +263,7 @@ def test_delay_grows_smoothly_and_then_stops() -> None:
     assert write_delay(options.level0_stop_count, 0, options) == "stop"
 
 
-def test_pending_bytes_slow_and_stop_too() -> None:
+def test_pending_compaction_bytes_delay_and_then_stop_writes() -> None:
     options = Options()
     slow = limits.PENDING_SLOWDOWN_FACTOR * base_bytes(options)
     stop = limits.PENDING_STOP_FACTOR * base_bytes(options)

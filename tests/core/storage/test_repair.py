@@ -80,13 +80,13 @@ def test_repair_keeps_all_but_what_is_damaged(partitions: int) -> None:
 
 @pytest.mark.long
 @PARTITIONS
-def test_long_repair_keeps_all_but_what_is_damaged(partitions: int) -> None:
+def test_repair_after_many_damages_keeps_all_undamaged_data(partitions: int) -> None:
     disk, state = build(partitions)
     for name, offset, image in damages(disk, 40):
         check_repair(name, offset, image, state)
 
 
-def test_a_lost_block_is_told_by_its_keys() -> None:
+def test_repair_reports_the_key_range_of_a_lost_block() -> None:
     disk, _ = build()
     name = files_of(disk, ".table")[0]
     disk.flip_bit(f"/db/{name}", 1500)
@@ -292,7 +292,7 @@ def test_blocks_are_recognized_only_when_whole() -> None:
     assert find_block(data, len(data)) is None
 
 
-def test_a_manifest_read_is_not_changed() -> None:
+def test_reading_a_manifest_writes_nothing() -> None:
     disk, _ = build()
     files = BridgedFileSystem(disk)
     before = disk.operations

@@ -112,7 +112,7 @@ def test_a_crash_leaves_one_of_the_two_databases() -> None:
     leader.close()
 
 
-def test_a_checkpoint_goes_when_nobody_asks_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unused_outgoing_checkpoint_is_removed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(store_checkpoints, "LOOK_S", 0.01)
     leader = leader_with_rows()
     departures = OutgoingCheckpoints(leader.log)
@@ -130,7 +130,7 @@ def test_a_checkpoint_goes_when_nobody_asks_for_it(monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.parametrize("name", ["LOCK", "000000000001.log", "notes.txt", "CURRENT.tmp"])
-def test_a_sender_writes_no_other_files(name: str) -> None:
+def test_an_incoming_checkpoint_with_a_foreign_file_name_is_refused(name: str) -> None:
     node = Node()
     with pytest.raises(ValueError, match="no file"):
         IncomingCheckpoint(node.disk_files, "/db").begin(

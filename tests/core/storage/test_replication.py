@@ -98,7 +98,7 @@ def test_nobody_waits_for_ever_for_a_majority(monkeypatch: pytest.MonkeyPatch) -
     node.close()
 
 
-def test_a_commit_that_makes_progress_waits_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_commit_that_makes_progress_does_not_time_out(monkeypatch: pytest.MonkeyPatch) -> None:
     """With a thread and without. An attempt may fail: then the machine itself was held up for the whole timeout."""
     monkeypatch.setattr("phantomdb.core.storage.replication.COMMIT_WAIT_MS", 300)
     for _ in range(5):
@@ -261,7 +261,7 @@ def test_a_database_that_stood_alone_becomes_a_node_and_leaves_again() -> None:
     node.db.close()
 
 
-def test_a_former_cluster_leaves_no_trace() -> None:
+def test_opening_a_node_standalone_clears_its_raft_history_and_keeps_its_rows() -> None:
     """Though its marks are still in the log: neither the node nor the database after it was closed."""
     node = Node()
     node.lead(5)
@@ -284,7 +284,7 @@ def test_a_former_cluster_leaves_no_trace() -> None:
         again.close()
 
 
-def test_written_and_synced_tell_what_is_safe() -> None:
+def test_synced_catches_up_with_written_after_a_sync_or_a_cut() -> None:
     node = Node()
     node.log.sync()
     for step in (lambda: node.lead(1), lambda: node.log.save(State(1, 1)),
@@ -301,7 +301,7 @@ def test_written_and_synced_tell_what_is_safe() -> None:
     node.close()
 
 
-def test_the_log_is_given_back_up_to_a_bound() -> None:
+def test_flush_trims_the_log_and_its_new_start_survives_reopening() -> None:
     node = Node(log_kept_bytes=256 << 10)
     node.lead(1)
     start = node.log.start
@@ -387,7 +387,7 @@ def test_a_full_disk_takes_all_entries_or_none() -> None:
     follower.close()
 
 
-def test_a_full_disk_leaves_what_cannot_be_cut() -> None:
+def test_a_cut_on_a_full_disk_fails_and_leaves_the_log_unchanged() -> None:
     node = Node(FaultyFileSystem(MemoryFileSystem()))
     node.lead(1)
     start = node.log.start
@@ -429,7 +429,7 @@ def test_a_writer_can_wait_for_its_commit_on_another_node() -> None:
     follower.close()
 
 
-def test_tables_load_in_a_transaction(tmp_path: Path) -> None:
+def test_a_load_on_a_leader_is_replicated_and_ingest_is_refused(tmp_path: Path) -> None:
     """Elsewhere an empty table takes finished tables, past the log that others need."""
     file = tmp_path / "item.csv"
     file.write_text("id,name\n" + "".join(f"{i},x\n" for i in range(3000)))
@@ -459,7 +459,7 @@ def test_tables_load_in_a_transaction(tmp_path: Path) -> None:
         node.close()
 
 
-def test_a_copy_of_the_tables_goes_on_as_a_node() -> None:
+def test_a_checkpoint_of_a_leader_opens_as_a_follower_and_catches_up() -> None:
     leader = Node()
     leader.lead(1)
     for i in range(50):
@@ -576,5 +576,5 @@ class Cluster:
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_nodes_agree_whatever_happens(seed: int) -> None:
+def test_nodes_agree_and_lose_no_commit_under_random_crashes_and_elections(seed: int) -> None:
     Cluster(seed).run(150)

@@ -39,7 +39,7 @@ def test_a_released_database_opens_whole(sample: Path, tmp_path: Path) -> None:
         assert db.sql("SELECT nextval('shop.ticket') > 100").scalar() is True
 
 
-def test_released_rules_hold(tmp_path: Path) -> None:
+def test_policies_and_partitions_of_a_released_database_still_apply(tmp_path: Path) -> None:
     unpack(SAMPLES[2], tmp_path)
     with phantomdb.open(tmp_path / "db") as db:
         member = db.session(role="member", claims={"sub": "Grace"})
@@ -47,7 +47,7 @@ def test_released_rules_hold(tmp_path: Path) -> None:
         assert db.sql("INSERT INTO day VALUES (1); TABLE early").fetchall() == [(1,)]
 
 
-def test_a_released_node_goes_on_as_one(tmp_path: Path) -> None:
+def test_a_released_node_opens_with_its_raft_state_and_rows(tmp_path: Path) -> None:
     """Format 2 is that of replicated databases."""
     unpack(SAMPLES[1], tmp_path)
     with phantomdb.open(tmp_path / "db", replicated=True) as db:

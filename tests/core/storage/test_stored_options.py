@@ -91,7 +91,7 @@ def test_a_second_open_may_name_what_is_stored(tmp_path: Path) -> None:
             phantomdb.open(tmp_path, retention_s=60.0)
 
 
-def test_damage_is_named_and_repaired(tmp_path: Path) -> None:
+def test_a_damaged_options_file_is_named_and_repair_resets_it(tmp_path: Path) -> None:
     stored(tmp_path, retention_s=86400)
     file = tmp_path / "OPTIONS"
     file.write_bytes(file.read_bytes().replace(b"86400", b"16400"))
@@ -108,8 +108,8 @@ def test_damage_is_named_and_repaired(tmp_path: Path) -> None:
         "memory/a/memory.limit_in_bytes": 512 * MIB, "memory/memory.limit_in_bytes": (1 << 63) - 4096,
         "cpu/a/cpu.cfs_quota_us": 100000, "cpu/a/cpu.cfs_period_us": 100000,
         "cpu/cpu.cfs_quota_us": -1, "cpu/cpu.cfs_period_us": 100000})])
-def test_budgets_follow_the_container(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, own: str,
-                                      files: dict[str, object]) -> None:
+def test_default_budgets_follow_cgroup_limits(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, own: str,
+                                              files: dict[str, object]) -> None:
     for name, content in {"own": own, **files}.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(f"{content}\n")

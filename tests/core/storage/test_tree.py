@@ -95,7 +95,7 @@ def test_what_is_flushed_is_kept_for_each_partition() -> None:
         tree.apply(Edit(flushed=((3, 1),)))
 
 
-def test_value_files_grow_gather_garbage_and_go() -> None:
+def test_edits_add_bytes_and_garbage_to_value_files_and_remove_them() -> None:
     tree = Tree.empty(1, 3).apply(Edit(added_value_files=(ValueFileMeta(2, 100), ValueFileMeta(1, 10))))
     tree = tree.apply(Edit(added_value_files=(ValueFileMeta(2, 50),), value_garbage=((2, 30), (1, 10))))
     assert tree.value_files == (ValueFileMeta(1, 10, 10), ValueFileMeta(2, 150, 30))

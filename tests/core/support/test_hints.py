@@ -75,7 +75,7 @@ def test_unfit_parameters_get_a_hint() -> None:
                 db.load("item", rows)
 
 
-def test_frames_go_into_tables(tmp_path: Path) -> None:
+def test_load_makes_a_named_index_a_column_and_explains_its_refusals(tmp_path: Path) -> None:
     """A frame's index is a column if it has a name, for one program as for several."""
     frame = pd.DataFrame({"City": ["Ulm"]}, index=pd.Index([7], name="id"))
     with phantomdb.open(":memory:") as own, phantomdb.connect(tmp_path / "shared") as shared:
@@ -88,7 +88,7 @@ def test_frames_go_into_tables(tmp_path: Path) -> None:
                 db.load("city", pd.DataFrame({"City": [[1], 2]}))
 
 
-def test_addresses_are_no_folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unfit_target_of_open_or_connect_gets_a_hint(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     for target in ("localhost:8643", "phantomdb://localhost:8643", "sqlite:///shop"):
         with pytest.raises(phantomdb.errors.InvalidArgument, match=r"phantomdb.connect\(\) takes the address"):
@@ -104,7 +104,7 @@ def test_addresses_are_no_folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     assert not list(tmp_path.iterdir())
 
 
-def test_a_file_is_no_database(tmp_path: Path) -> None:
+def test_opening_a_file_says_that_a_database_is_a_folder(tmp_path: Path) -> None:
     (tmp_path / "shop.db").write_bytes(b"SQLite format 3\0")
     with pytest.raises(phantomdb.errors.FileAlreadyExists, match="a database is a folder"):
         phantomdb.open(tmp_path / "shop.db")
@@ -123,7 +123,7 @@ def test_documents_take_numbers_of_numpy() -> None:
             item.insert_one({"a": np.longdouble(1)})
 
 
-def test_names_of_others_are_not_offered() -> None:
+def test_hinted_methods_of_other_libraries_are_not_attributes() -> None:
     with phantomdb.open(":memory:") as db:
         for thing, name in ((db.sql("SELECT 1"), "df"), (db.kv, "set"), (db.collection("item"), "save")):
             assert name not in dir(thing) and not hasattr(thing, name)
@@ -136,7 +136,7 @@ def test_a_locked_database_hints_at_connect(tmp_path: Path) -> None:
         assert "phantomdb.connect()" in done.stderr
 
 
-def test_modules_are_there_without_being_imported() -> None:
+def test_submodules_are_attributes_of_the_package_without_an_import() -> None:
     program = "import phantomdb as p; print(p.aio.each.__name__, p.dbapi.apilevel, p.errors.__name__)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     assert done.stdout.split() == ["each", "2.0", "phantomdb.errors"], done.stderr

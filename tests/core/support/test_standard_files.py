@@ -34,7 +34,7 @@ def run(program: str, folder: Path) -> None:
                    check=True)
 
 
-def test_a_database_does_not_get_their_numbers(tmp_path: Path) -> None:
+def test_writes_to_closed_standard_descriptors_do_not_damage_the_database(tmp_path: Path) -> None:
     run(EMBEDDED, tmp_path)
     with phantomdb.open(tmp_path) as db:
         assert dict(db.kv.scan()) == {b"a": b"1", b"b": b"2"}
@@ -48,7 +48,7 @@ def test_a_folder_that_is_shared_stays_locked(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("closing", "closed"), [("2>&-", [2]), ("<&-", [0]), ("<&- >&- 2>&-", [0, 1, 2])])
-def test_a_server_does_not_take_them_for_connections(tmp_path: Path, closing: str, closed: list[int]) -> None:
+def test_a_server_points_closed_standard_files_at_devnull(tmp_path: Path, closing: str, closed: list[int]) -> None:
     with subprocess.Popen(["sh", "-c", f'exec "$@" {closing}', "", sys.executable, "-m", "phantomdb.cli", "serve",
                            str(tmp_path / "db"), "--port", "0"], stdout=subprocess.PIPE) as server:
         try:

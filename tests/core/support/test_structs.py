@@ -52,14 +52,14 @@ def test_functions_of_dataclasses_accept_a_public_struct() -> None:
     (plan.Column(TEXT, 1), {"type": replace(TEXT, alias="name")}, {"id": 2}),
     (Field("a", TEXT), {"count": 5}, {"fields": (Field("b", TEXT),)}),
     (Departure(1, "k", b"a", (), None), {"values": ([],), "became": ([],)}, {"parent_key": b"b"})])
-def test_descriptions_are_not_compared(one: Struct, description: dict[str, Any], difference: dict[str, Any]) -> None:
+def test_equality_ignores_descriptions(one: Struct, description: dict[str, Any], difference: dict[str, Any]) -> None:
     same, other = replace(one, **description), replace(one, **difference)
     assert (one == same, one != same, hash(one) == hash(same)) == (True, False, True)
     assert (one == other, one != other) == (False, True)
     assert (one == 1, one != 1) == (False, True)
 
 
-def test_a_copy_is_equal_and_has_its_own_facts() -> None:
+def test_copies_of_a_plan_node_are_equal_and_replace_recomputes_facts() -> None:
     call = plan.Call(BOOL, "not", (plan.Column(BOOL, 1, "a"),))
     assert facts(call).columns == {1}
     assert facts(replace(call, arguments=(plan.Column(BOOL, 2),))).columns == {2}

@@ -133,6 +133,6 @@ with phantomdb.connect(sys.argv[1]) as db:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere the twins are always on")
-def test_the_switch_reaches_python_and_the_extensions(tmp_path: Path) -> None:
+def test_portable_mode_needs_no_linux_only_calls_and_maps_no_log(tmp_path: Path) -> None:
     subprocess.run([sys.executable, "-c", PROGRAM, tmp_path / ("long" * 40)], check=True,
                    env=environment() | {"PHANTOMDB_PORTABLE": "1"})

@@ -49,7 +49,7 @@ def test_a_change_has_its_old_and_new_row(kept: phantomdb.Database, is_flushed: 
     assert sorted(four) == [("item", (1,), {"id": 1, "a": 11}, None), ("item", (7,), None, {"id": 7, "a": 11})]
 
 
-def test_a_token_goes_on_behind_its_batch(opened: Any, kept: phantomdb.Database) -> None:
+def test_a_feed_resumes_after_the_batch_of_its_token(opened: Any, kept: phantomdb.Database) -> None:
     start = kept.timestamp
     for number in range(10):
         kept.sql("INSERT INTO item VALUES (?, ?)", (number, number))
@@ -115,7 +115,7 @@ def test_truncate_rewrite_and_drop_come_as_one_change(kept: phantomdb.Database, 
     assert dropped == [("item", None, None, None)]
 
 
-def test_expired_rows_go_with_the_sweep(kept: phantomdb.Database) -> None:
+def test_a_feed_reports_swept_rows_as_deletes(kept: phantomdb.Database) -> None:
     from tests.support.tables.rows import House
     kept.sql("CREATE TABLE session (id int PRIMARY KEY, seen timestamptz)")
     kept.sql("INSERT INTO session VALUES (1, now() - interval '1 hour'), (2, now() + interval '1 hour')")
@@ -167,7 +167,7 @@ def test_a_feed_misses_nothing_after_its_start(kept: phantomdb.Database) -> None
     feed.close()
 
 
-def test_a_feed_keeps_what_it_needs(opened: Any) -> None:
+def test_compaction_keeps_the_versions_that_an_open_feed_needs(opened: Any) -> None:
     """Its place counts as a reader, so compaction leaves the rows and definitions of that moment, window or not."""
     db = opened(retention_s=0)
     db.sql("CREATE TABLE item (id int PRIMARY KEY, a int)")

@@ -122,7 +122,7 @@ def test_padded_keys_are_compared_without_blanks(sql: SqlSession) -> None:
     assert rows(sql, "DELETE FROM child RETURNING *") == [("x ", "b  ")]
 
 
-def test_update_of_means_the_assigned_columns(sql: SqlSession) -> None:
+def test_update_of_triggers_fire_when_their_column_is_assigned(sql: SqlSession) -> None:
     sql.execute("""
         CREATE TABLE t (id integer PRIMARY KEY, a integer, b integer); CREATE TABLE log (level text);
         CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -204,7 +204,7 @@ TRIGGER_BODIES = {
 
 @pytest.mark.parametrize("is_inside", [False, True])
 @pytest.mark.parametrize("body", TRIGGER_BODIES)
-def test_a_trigger_does_the_same_without_a_session(body: str, is_inside: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fast_and_general_triggers_act_alike(body: str, is_inside: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     outcomes = []
     for executor in ("auto", "row"):                         # the latter takes no fast statement
         with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
@@ -237,7 +237,7 @@ def test_a_trigger_does_the_same_without_a_session(body: str, is_inside: bool, m
     assert outcomes[0] == outcomes[1]
 
 
-def test_a_trigger_relies_on_the_definitions_of_what_it_writes(sql: SqlSession) -> None:
+def test_ddl_on_a_table_that_a_trigger_wrote_conflicts_with_its_transaction(sql: SqlSession) -> None:
     sql.execute("""
         CREATE TABLE t (id integer PRIMARY KEY); CREATE TABLE log (id integer);
         CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO log VALUES (NEW.id); RETURN NULL;

@@ -152,7 +152,7 @@ def test_cascades_end_in_a_cycle_of_tables(house: House) -> None:
     assert (house.rows(one), house.rows(two)) == ([(3, None)], [(4, 3)])
 
 
-def test_two_keys_to_one_parent_both_act(house: House) -> None:
+def test_two_foreign_keys_to_one_parent_both_apply_their_actions(house: House) -> None:
     parent = house.table("p", {"id": INT}, key=["id"])
     child = house.table("c", {"id": INT, "a": INT, "b": INT},
                         ForeignKeyDefinition(("a",), parent, on_update=Action.CASCADE, on_delete=Action.SET_NULL),
@@ -191,7 +191,7 @@ def test_a_value_that_no_parent_can_have_is_refused(house: House) -> None:
         house.insert(child, (2, Decimal("1e400")))
 
 
-def test_an_equal_value_is_no_change_of_the_key(house: House) -> None:
+def test_updating_a_key_to_an_equal_value_does_not_trigger_restrict(house: House) -> None:
     parent = house.table("p", {"id": NUMERIC, "a": INT}, key=["id"])
     child = house.table("c", {"id": INT, "p": NUMERIC},
                         ForeignKeyDefinition(("p",), parent, on_update=Action.RESTRICT), key=["id"])
@@ -307,7 +307,7 @@ def in_threads(count: int, function: Any) -> list[Any]:
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
-def test_one_of_many_gets_a_unique_key(house: House, isolation: Any) -> None:
+def test_exactly_one_concurrent_insert_of_a_unique_key_succeeds(house: House, isolation: Any) -> None:
     table = house.table("t", {"id": INT, "a": INT}, KeyDefinition(("a",)), key=["id"])
 
     def insert(number: int) -> str:

@@ -157,7 +157,7 @@ def test_dropped_rows_give_their_space_back(opened: Any, statements: list[str]) 
     assert row_count(again) == 200
 
 
-def test_nobody_has_to_ask_for_the_space(opened: Any) -> None:
+def test_background_compaction_frees_the_space_of_a_dropped_table(opened: Any) -> None:
     """Once the drop stands in a table, compaction does the rest."""
     db = opened(value_threshold_bytes=4096)
     filled(db, "t")

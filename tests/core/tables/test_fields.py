@@ -109,7 +109,7 @@ def test_the_fields_of_a_strict_table_are_its_columns(sql: SqlSession) -> None:
         ("id", "integer", True), ("a", "text", True), ("b", "numeric", False)]
 
 
-def test_what_has_changed_is_seen(sql: SqlSession) -> None:
+def test_inferred_fields_and_their_version_follow_inserts_and_deletes(sql: SqlSession) -> None:
     versions = [sql.session.engine.fields.version(sql.session.catalog)]
     for number, expected in enumerate([["_id", "a"], ["_id", "a", "b"]]):
         sql.execute("INSERT INTO c (_id, _fields) VALUES (?, ?)", [number, {expected[-1]: 1}])
@@ -136,7 +136,7 @@ def test_an_id_that_stands_in_the_document_too_is_one_field(sql: SqlSession) -> 
     assert sql.execute("SELECT _doc FROM c WHERE _id = 1.5").scalar() == {"a": 1, "_id": 1.5}
 
 
-def test_a_large_collection_is_looked_at_again_after_a_tenth(sql: SqlSession) -> None:
+def test_fields_of_a_large_collection_are_inferred_again_only_after_many_changes(sql: SqlSession) -> None:
     sql.execute("INSERT INTO c (_id, _fields) SELECT i, '{\"a\": 1}' FROM generate_series(1, 1000) i")
     assert fields(sql, "c").find("a")
     sql.execute("INSERT INTO c (_id, _fields) VALUES (0, '{\"b\": 1}')")
@@ -145,7 +145,7 @@ def test_a_large_collection_is_looked_at_again_after_a_tenth(sql: SqlSession) ->
     assert fields(sql, "c").find("b")
 
 
-def test_what_most_documents_have_stays_known() -> None:
+def test_common_fields_stay_known_when_the_field_limit_is_reached() -> None:
     """However many other fields some of them have."""
     documents = [(n, {"name": "a", "price": n, **{f"attribute {n % 60} {k}": n for k in range(5)}})
                  for n in range(600)]

@@ -80,7 +80,7 @@ def tables_with_rows(draw: st.DrawFn) -> tuple[Table, list[tuple[Any, ...]]]:
 
 
 @given(tables_with_rows())
-def test_a_row_is_what_it_was(given_: tuple[Table, list[tuple[Any, ...]]]) -> None:
+def test_a_decoded_row_equals_the_encoded_one(given_: tuple[Table, list[tuple[Any, ...]]]) -> None:
     table, rows = given_
     layout = TableLayout(table)
     for number, row in enumerate(rows):
@@ -248,7 +248,7 @@ def _judge(rows: list[Any]) -> str | None:
     return "23505" if len(set(keys)) < len(keys) or len(set(unique)) < len(unique) else None
 
 
-def test_statement_without_work_reads_and_writes_nothing(db: phantomdb.Database) -> None:
+def test_an_empty_statement_writes_nothing(db: phantomdb.Database) -> None:
     house = House(db)
     with house.transaction() as rows:
         RowStatement(rows).finish()

@@ -128,7 +128,7 @@ def test_every_crash_of_a_build_is_survived(monkeypatch: pytest.MonkeyPatch) -> 
             assert len(again.rows(table)) == 31
 
 
-def test_a_unique_build_that_cannot_be_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_resumed_unique_build_over_duplicates_is_reported_and_removed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "BATCH_ROWS", 4)
     disk = MemoryFileSystem()
     db, table, index = half_built(disk, is_unique=True)
@@ -217,7 +217,7 @@ def marks(db: phantomdb.Database) -> list[int]:
     return [int.from_bytes(key[1:], "big") for key, _ in keys.scan(UPKEEP, after(UPKEEP))]
 
 
-def test_tables_with_work_are_marked(db: phantomdb.Database) -> None:
+def test_a_table_is_marked_for_upkeep_only_while_it_has_a_build_or_a_ttl(db: phantomdb.Database) -> None:
     house = House(db)
     plain = house.table("plain", {"id": INT, "at": TIMESTAMPTZ}, key=["id"])
     assert marks(db) == []

@@ -227,7 +227,7 @@ def test_paths_and_arrays_get_their_index_entries(house: House) -> None:
     house.check(table)
 
 
-def test_expired_rows_are_not_there(house: House) -> None:
+def test_expired_rows_are_hidden_and_free_their_keys(house: House) -> None:
     table = house.table("t", {"id": INT, "name": TEXT, "seen": TIMESTAMPTZ}, KeyDefinition(("name",)), key=["id"])
     house.index(table, 3, ttl_s=60.0)
     now = datetime.datetime.now(datetime.UTC)
@@ -274,7 +274,7 @@ def test_old_rows_follow_added_and_dropped_columns(house: House, item: int) -> N
     house.check(item)
 
 
-def test_all_is_there_after_reopening(opened: Any) -> None:
+def test_rows_and_unique_indexes_survive_reopening(opened: Any) -> None:
     house = House(opened())
     table = house.table("t", {"id": INT, "a": DOUBLE, "n": NUMERIC}, KeyDefinition(("a",)), key=["id"])
     house.insert(table, (1, 1.5, None), (2, float("nan"), None))

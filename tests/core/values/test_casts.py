@@ -161,7 +161,7 @@ def test_declared_lengths_cut_or_refuse() -> None:
     assert outcome(12345, INT, varchar(3), False) == "22001"
 
 
-def test_none_stays_none() -> None:
+def test_casting_null_gives_null() -> None:
     for source, target in ((TEXT, INT), (INT, TEXT), (TEXT, varchar(1)), (DATE, TIMESTAMPTZ), (array(INT), array(TEXT)),
                            (ANY, INT), (INT, INT)):
         assert cast(None, source, target) is None

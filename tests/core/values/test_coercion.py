@@ -74,7 +74,7 @@ def test_the_common_type_does_not_depend_on_order(types: list[Type], expected: T
 
 
 @given(st.sampled_from(ALL), st.sampled_from(ALL))
-def test_a_common_type_takes_both(a: Type, b: Type) -> None:
+def test_both_types_cast_implicitly_to_their_common_type(a: Type, b: Type) -> None:
     found = common_type([a, b])
     assert found == common_type([b, a])
     if found is not None:

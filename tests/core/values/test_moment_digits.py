@@ -22,7 +22,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield database
 
 
-def test_what_writes_a_value_rounds_it(db: phantomdb.Database) -> None:
+def test_each_way_of_writing_rounds_a_timestamp_to_its_declared_precision(db: phantomdb.Database) -> None:
     db.sql("INSERT INTO t (id, at) VALUES (1, '2024-01-02 03:04:05.6789')")
     db.sql("INSERT INTO t (id, at) VALUES (?, ?)", [2, MOMENT])
     db.sql("INSERT INTO t (id, at) SELECT id + 2, at + interval '0.0001 s' FROM t")

@@ -58,7 +58,7 @@ def test_queries_keep_the_scale_of_numerics(sql: SqlSession, query: str, rows: l
     assert sql.execute(query).fetchall() == rows
 
 
-def test_equal_numbers_are_one_whatever_their_zeros(sql: SqlSession) -> None:
+def test_numerics_that_differ_in_trailing_zeros_are_equal(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE u (n numeric UNIQUE); INSERT INTO u VALUES (1.50), (2.0)")
     assert sql.execute("INSERT INTO u VALUES (1.5) ON CONFLICT DO NOTHING").row_count == 0
     assert sql.execute("SELECT n::text FROM u WHERE n = 1.500").fetchall() == [("1.50",)]

@@ -102,7 +102,7 @@ def test_a_view_keeps_the_zone_of_its_maker(sql: SqlSession) -> None:
 
 
 @pytest.mark.parametrize("text", ["'now'::timestamptz", "timestamp 'now'", "'{now}'::timestamptz[]", "time 'now'"])
-def test_now_is_another_moment_each_time(sql: SqlSession, text: str) -> None:
+def test_the_literal_now_is_evaluated_again_for_each_statement(sql: SqlSession, text: str) -> None:
     assert value(sql, f"SELECT {text}") < value(sql, f"SELECT {text}") < value(sql, f"SELECT {text}")
 
 

@@ -59,7 +59,7 @@ def test_a_cached_access_serves_lists_of_another_length(db: phantomdb.Database, 
 
 
 @pytest.mark.parametrize("is_known", [False, True])
-def test_a_changed_document_is_not_met_again(db: phantomdb.Database, is_known: bool) -> None:
+def test_an_update_that_moves_documents_in_an_index_changes_each_once(db: phantomdb.Database, is_known: bool) -> None:
     """Each value of a list is a range of the index, and an update moves documents from one to the next."""
     item = db.collection("item")
     item.insert_many([{"_id": n, "code": n} for n in range(5000)])           # so many that the index is used
@@ -204,7 +204,7 @@ def test_distinct_gives_the_same_with_an_index(db: phantomdb.Database) -> None:
     assert len([value for value in things.distinct("v") if isinstance(value, dict)]) == 2
 
 
-def test_alternatives_with_one_path_are_a_list() -> None:
+def test_an_or_over_one_path_compiles_like_in() -> None:
     clauses = [{"a": number} for number in (3, 1, 3.0, 2)]
     assert compile_filter({"$or": clauses}).tree[1] == compile_filter({"a": {"$in": [1, 2, 3.0]}}).tree
     filter_ = {"$or": [*clauses, {"b": [1]}, {"b": {"c": None}}]}

@@ -44,7 +44,7 @@ def message(filter_: Any, number: int = 1, **options: Any) -> bytes:
     return struct.pack("<4iiB", 21 + len(body), number, 0, 2013, 0, 0) + body
 
 
-def test_answers_are_the_same(server: NodeServer) -> None:
+def test_a_cached_find_gives_the_reply_of_the_general_path(server: NodeServer) -> None:
     server.database.collection("item").insert_many(
         [{"_id": key, "price": Decimal("1.50") if key == 5 else [1, {"a": None}]} for key in KEYS])
     known, other, count = connected(server), connected(server), 0
@@ -60,7 +60,7 @@ def test_answers_are_the_same(server: NodeServer) -> None:
         assert known.answer_at_once(message(filter_)) is None
 
 
-def test_only_the_same_command_is_known(server: NodeServer) -> None:
+def test_a_find_with_other_options_is_not_answered_from_the_cache(server: NodeServer) -> None:
     server.database.collection("item").insert_one({"_id": 5, "a": 1})
     known = connected(server)
     assert known.answer_at_once(message({"_id": 5})) is None

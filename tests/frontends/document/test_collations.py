@@ -66,7 +66,7 @@ def test_a_sort_follows_its_collation(people: Any, options: dict[str, Any], name
     assert [one["name"] for one in people.find({}, sort=[("name", 1)], collation=options)] == names, "in small parts"
 
 
-def test_a_language_has_its_order(people: Any) -> None:
+def test_sorting_follows_the_alphabet_of_the_locale(people: Any) -> None:
     words = people.database.collection("word")
     words.insert_many([{"_id": word} for word in ("zebra", "ärlig", "ask")])
     for locale, order in (("de", ["ärlig", "ask", "zebra"]), ("sv", ["ask", "zebra", "ärlig"])):
@@ -103,7 +103,7 @@ def test_changes_match_by_their_collation(people: Any) -> None:
     lambda item: item.update_one({}, {"$pull": {"tags": "a"}}, collation=CASE),
     lambda item: item.update_one({}, [{"$set": {"a": 1}}], collation=CASE),
     lambda item: item.update_one({}, {"$set": {"a.$[x]": 1}}, array_filters=[{"x": "a"}], collation=CASE)])
-def test_what_is_not_there_is_an_error(people: Any, call: Any) -> None:
+def test_unsupported_uses_of_collations_are_refused(people: Any, call: Any) -> None:
     with pytest.raises(CommandNotSupported, match="collation"):
         call(people)
 

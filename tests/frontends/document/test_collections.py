@@ -212,7 +212,7 @@ def test_bulk_writes_keep_what_succeeded(db: phantomdb.Database) -> None:
         assert found.count_documents({"_id": 6}, session=transaction) == 0
 
 
-def test_pipelines_reach_other_collections(db: phantomdb.Database) -> None:
+def test_lookup_out_and_merge_read_and_write_other_collections(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE city (id integer PRIMARY KEY, name text)")
     db.sql("INSERT INTO city VALUES (1, 'Rome'), (2, 'Oslo')")
     person = db.collection("person")
@@ -384,7 +384,7 @@ def test_an_index_made_by_sql_hides_no_elements(db: phantomdb.Database) -> None:
     db.verify()
 
 
-def test_sql_changes_no_id(db: phantomdb.Database) -> None:
+def test_a_sql_update_keeps_the_type_of_each_id(db: phantomdb.Database) -> None:
     some = db.collection("some")
     given = [{"_id": 2.0, "x": 1}, {"_id": {"b": 1, "a": 2.5}, "x": 1}, {"_id": Decimal128("1.50"), "x": 1}]
     some.insert_many(given)
@@ -406,7 +406,7 @@ def test_an_id_from_sql_outlives_an_update(db: phantomdb.Database, identity: str
     assert repr(some.find_one({"x": 2})) == repr(inserted | {"x": 2})
 
 
-def test_moments_that_are_given_have_milliseconds_as_those_stored(db: phantomdb.Database) -> None:
+def test_datetimes_in_expressions_are_cut_to_milliseconds_like_stored_ones(db: phantomdb.Database) -> None:
     moment, events = datetime.datetime(2020, 1, 2, 3, 4, 5, 123456), db.collection("event")
     events.insert_one({"_id": 1, "at": moment, "all": [moment]})
     assert events.count_documents({"$expr": {"$eq": ["$at", moment]}}) == 1
@@ -467,7 +467,7 @@ def test_a_collection_has_pymongos_attributes(db: phantomdb.Database) -> None:
     assert [document["_id"] for document in letters.find().sort("$natural", -1)] == ["c", "b", "a"]
 
 
-def test_the_first_of_many_documents_go_the_fast_path(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_first_insert_many_takes_the_fast_path(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(RowDocuments, "insert")
     numbers = db.collection("number")
     assert len(numbers.insert_many([{"_id": i} for i in range(1000)]).inserted_ids) == 1000

@@ -425,7 +425,7 @@ def test_what_a_function_of_a_filter_raises_is_passed_on() -> None:
         filter_.matcher.select([values.encode({"a": 0})])
 
 
-def test_damaged_documents_never_crash() -> None:
+def test_matching_a_damaged_document_answers_or_raises_corruption() -> None:
     data = values.encode({"a": [{"b": 1}, [1, 2.5], "x"], "b": Decimal128("1.5"), "c": UUID(int=4), "d": ObjectId()})
     matchers = [
         compile_filter(filter_).matcher

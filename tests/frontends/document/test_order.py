@@ -74,12 +74,12 @@ def test_some_values_come_back_in_pymongos_class(value: Any, back: Any) -> None:
     assert type(found) is type(back)
 
 
-def test_core_reads_the_same_bytes_its_own_way() -> None:
+def test_core_decodes_bson_values_as_decimal_and_aware_datetime() -> None:
     data = values.encode({"d": Decimal128("1.5"), "t": datetime.datetime(2024, 1, 1)})
     assert document.decode(data) == {"d": Decimal("1.5"), "t": datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC)}
 
 
-def test_core_loads_the_classes_when_it_reads_the_first() -> None:
+def test_core_imports_bson_only_when_it_decodes_an_object_id() -> None:
     data = values.encode([ObjectId("0123456789abcdef01234567")])
     program = ("import sys; from phantomdb.core import values; from phantomdb.core._ext.values import document; "
                f"assert 'bson' not in sys.modules; print(document.decode({data!r}))")

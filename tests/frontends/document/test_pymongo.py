@@ -69,7 +69,7 @@ def client(served: tuple[Database, str]) -> Iterator[Any]:
             client.drop_database(name)
 
 
-def test_databases_are_those_of_sql(client: Any, served: tuple[Database, str]) -> None:
+def test_databases_of_pymongo_are_shared_with_sql(client: Any, served: tuple[Database, str]) -> None:
     assert client.list_database_names() == [] and client.shop.item.find_one() is None
     client.shop.item.insert_one({"_id": 1})
     client.get_default_database().item.insert_one({"_id": 2})
@@ -100,7 +100,7 @@ def test_documents_are_written_found_and_deleted(client: Any) -> None:
     assert item.delete_many({}).deleted_count == 3
 
 
-def test_one_call_changes_several_collections(client: Any) -> None:
+def test_client_bulk_write_changes_several_collections(client: Any) -> None:
     done = client.bulk_write([
         InsertOne({"_id": 1}, namespace="shop.a"), InsertOne({"_id": 1}, namespace="other.b"),
         UpdateOne({"_id": 2}, {"$set": {"n": 1}}, upsert=True, namespace="shop.a"),
@@ -134,7 +134,7 @@ def test_a_change_that_cannot_be_read_is_a_write_error(client: Any) -> None:
         assert error.value.details["nInserted"] == 1 and error.value.details["writeErrors"][0]["index"] == 1
 
 
-def test_variables_are_expressions(client: Any) -> None:
+def test_let_variables_are_evaluated_as_expressions(client: Any) -> None:
     client.shop.item.insert_one({"_id": 1})
     client.shop.item.update_one({"$expr": {"$eq": ["$_id", "$$id"]}}, [{"$set": {"x": "$$x"}}],
                                 let={"id": 1, "x": {"$literal": "$x"}})
@@ -151,7 +151,7 @@ def test_a_cursor_fetches_its_documents_while_others_are_asked_for(client: Any) 
     assert [document["_id"] for document in cursor] == list(range(998, -1, -1))
 
 
-def test_errors_are_pymongos(client: Any) -> None:
+def test_duplicate_keys_raise_pymongos_errors_with_their_details(client: Any) -> None:
     item = client.shop.item
     item.create_index("a", unique=True)
     assert item.index_information()["a_1"]["unique"]
@@ -174,7 +174,7 @@ def test_errors_are_pymongos(client: Any) -> None:
     (lambda item: item.with_options(write_concern=WriteConcern(w=3)).insert_one({}), 2),
     (lambda item: item.find(session=item.database.client.start_session(snapshot=True)).to_list(), 115),
 ])
-def test_what_is_not_there_is_refused(client: Any, call: Any, code: int) -> None:
+def test_unsupported_and_unknown_commands_fail_with_mongodbs_codes(client: Any, call: Any, code: int) -> None:
     client.shop.item.insert_one({"a": 1})
     with pytest.raises(OperationFailure) as error:
         call(client.shop.item)
@@ -258,7 +258,7 @@ def test_a_stream_begins_at_a_time_and_ends_with_its_database(client: Any) -> No
         assert [event["operationType"] for event in stream] == ["drop", "dropDatabase", "invalidate"]
 
 
-def test_the_asyncio_client_works(client: Any, served: tuple[Database, str]) -> None:
+def test_the_asyncio_client_inserts_finds_and_commits(client: Any, served: tuple[Database, str]) -> None:
     async def work() -> Any:
         async with phantomdb.AsyncMongoClient(served[1]) as own:
             item = own.shop.item
@@ -279,7 +279,7 @@ def test_other_addresses_are_refused(address: Any) -> None:
 
 
 @pytest.mark.parametrize("address", ["phantomdb://one,two?server=abc", "phantomdb://one?server=abc"])
-def test_what_only_connect_can_do_is_said(address: str) -> None:
+def test_a_url_with_a_server_key_is_refused_with_a_hint_at_tls(address: str) -> None:
     with pytest.raises(ConfigurationError, match="tls=true"):
         phantomdb.MongoClient(address)
 
@@ -313,7 +313,7 @@ def test_what_is_no_message_ends_the_connection(served: tuple[Database, str], da
         assert not said or b"a message may have" in said
 
 
-def test_an_old_client_asks_by_a_query(served: tuple[Database, str]) -> None:
+def test_is_master_sent_as_a_legacy_op_query_is_answered(served: tuple[Database, str]) -> None:
     port = int(served[1].rpartition(":")[2])
     body = struct.pack("<i", 0) + b"admin.$cmd\0" + struct.pack("<ii", 0, -1) + bson.encode({"isMaster": 1})
     with socket.create_connection(("127.0.0.1", port), 10) as connection:
@@ -327,7 +327,7 @@ def ask(connection: DocumentConnection, command: dict[str, Any]) -> dict[str, An
     return bson.decode(connection.receive(struct.pack("<5i", 20 + len(body), 1, 0, 2013, 0) + body)[21:])
 
 
-def test_what_nobody_waits_for_is_stopped(client: Any, served: tuple[Database, str]) -> None:
+def test_interrupting_a_connection_stops_its_aggregation(client: Any, served: tuple[Database, str]) -> None:
     client.main.item.insert_many([{"_id": number} for number in range(3000)])
     server = SERVERS[served[1]]
     node = WireNode(server, Client(server.admission, server.admission.programs, "mongodb", Origin(), print),
@@ -361,7 +361,7 @@ def test_threads_share_a_client(client: Any) -> None:
     assert item.count_documents({}) == 400
 
 
-def test_a_client_that_does_not_read_waits(client: Any, served: tuple[Database, str]) -> None:
+def test_unsent_replies_stay_bounded_while_a_client_does_not_read(client: Any, served: tuple[Database, str]) -> None:
     """It asks for much at once, in few bytes."""
     count, size = 200, 1 << 20
     client.main.item.insert_one({"_id": 1, "text": "x" * size})

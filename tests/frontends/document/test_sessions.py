@@ -71,7 +71,7 @@ def is_lost(reply: dict[str, Any]) -> bool:
     return (reply.get("code"), reply.get("errorLabels")) == (251, ["TransientTransactionError"])
 
 
-def test_a_late_copy_is_refused(session: Session, client: Any) -> None:
+def test_a_write_with_an_old_transaction_number_is_refused(session: Session, client: Any) -> None:
     assert session.send(ADD, 1)["n"] == 1
     assert session.send({"delete": "item", "deletes": [{"q": {"_id": 9}, "limit": 1}]}, 3)["n"] == 0     # no receipt
     assert [reply["code"] for reply in (session.send(ADD, 1), session.send(ADD, 2), session.begin(ADD, 2))] == [225] * 3
@@ -134,7 +134,7 @@ def test_cursors_end_with_their_session_and_their_transaction(session: Session, 
     assert session.send({"getMore": alone})["code"] == 43
 
 
-def test_a_large_answer_is_repeated(session: Session, client: Any) -> None:
+def test_a_retried_find_and_modify_repeats_its_large_reply_and_applies_once(session: Session, client: Any) -> None:
     client.main.item.insert_one({"_id": 1, "n": bson.Int64(0), "text": "x" * 1_000_000})
     command = {"findAndModify": "item", "update": {"$inc": {"n": 1}}, "new": True}
     assert bson.encode(session.send(command, 1)) == bson.encode(session.send(command, 1))
@@ -151,7 +151,7 @@ def test_find_and_modify_tells_what_it_did(session: Session, update: Any, gives_
 
 
 @pytest.mark.parametrize("concern", [WriteConcern(j=True), WriteConcern(fsync=True), WriteConcern(w="majority")])
-def test_a_write_that_asks_for_the_disk_is_on_it(concern: WriteConcern) -> None:
+def test_a_durable_write_concern_syncs_the_log(concern: WriteConcern) -> None:
     with serving(MemoryFileSystem(), durability="interval", sync_interval_ms=60_000) as (database, port), (
             phantomdb.MongoClient(f"phantomdb://127.0.0.1:{port}")) as client:
         def unsynced() -> int:

@@ -29,7 +29,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield opened
 
 
-def test_the_new_document_is_the_stored_one(db: phantomdb.Database) -> None:
+def test_find_and_modify_returns_the_row_as_defaults_and_triggers_left_it(db: phantomdb.Database) -> None:
     item = db.collection("item")
     assert item.find_one_and_update({"name": "a"}, {"$set": {"name": "a"}}, upsert=True, return_document=True) == {
         "_id": 1, "id": 1, "name": "a", "n": 0, "loud": "A"}
@@ -49,7 +49,7 @@ def test_an_update_does_not_undo_what_its_trigger_wrote(db: phantomdb.Database) 
     assert db.sql("SELECT n FROM item ORDER BY id").fetchall() == [(0,), (2,)]
 
 
-def test_a_client_leaves_the_key_to_the_table(tmp_path: Path) -> None:
+def test_an_insert_without_an_id_gets_the_key_that_the_table_generates(tmp_path: Path) -> None:
     with phantomdb.connect(tmp_path / "db") as db:
         db.sql(SCHEMA)
         db.sql("CREATE TABLE other (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), n integer)")

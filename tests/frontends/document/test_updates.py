@@ -322,7 +322,7 @@ LEAVES = documents(BSON_LEAVES | st.integers(-3, 3), 3)
 
 @given(st.dictionaries(NAMES, LEAVES, max_size=4), PATHS, LEAVES)
 @settings(max_examples=200, deadline=None)
-def test_what_is_set_is_found(document: dict[str, Any], path: str, value: Any) -> None:
+def test_a_path_that_was_set_matches_and_unset_removes_it(document: dict[str, Any], path: str, value: Any) -> None:
     before = values.encode(document)
     try:
         found = compile_update({"$set": {path: value}}).apply(document)

@@ -21,7 +21,7 @@ VARIABLES = {"age": 47, "id": 29}
 FOUND = [{"_id": str(n), "name": f"n{n}", "age": str(n + 20), "tags": ["a"]} for n in (28, 29)]
 
 
-def test_one_document_changes_no_type() -> None:
+def test_one_odd_document_does_not_change_the_inferred_types() -> None:
     files = MemoryFileSystem()
     with phantomdb.open("/db", file_system=files) as db:
         person = db.collection("person")
@@ -55,7 +55,7 @@ def test_one_document_changes_no_type() -> None:
         assert data_of(db, '{ person(where: {age: {like: "x"}}, limit: 1) { age } }') == {"person": [{"age": "x"}]}
 
 
-def test_few_documents_settle_nothing() -> None:
+def test_types_inferred_from_few_documents_change_with_more() -> None:
     """The first ones may be those that are odd."""
     with graphql_database("") as db:
         item = db.collection("item")
@@ -69,7 +69,7 @@ def test_few_documents_settle_nothing() -> None:
     ("age: {gt: 22}", [23, 24]), ("age: {lte: 1}", [0, 1]), ("age: {lt: 2}", [0, 1, 101]),
     ('name: {gt: "n8"}', [9, 102]), ('name: {lt: "n1"}', [0]),
     ('at: {gte: "2020-01-25T00:00:00Z"}', [24, 104]), ('at: {lt: "2020-01-02T00:00:00Z"}', [0])])
-def test_values_are_compared_with_their_like(condition: str, expected: list[int]) -> None:
+def test_comparisons_match_only_values_of_a_comparable_type(condition: str, expected: list[int]) -> None:
     odd: list[Any] = [5, 1.5, "x", None, datetime.datetime(2021, 1, 1), ObjectId(), True, [1], {"a": 1}, b"x"]
     with graphql_database("") as db:
         things = db.collection("thing")
@@ -149,7 +149,7 @@ FIELDS = """
 """
 
 
-def test_fields_are_read_as_what_they_are_known_to_be(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_typed_and_untyped_field_reads_give_the_same_answers(monkeypatch: pytest.MonkeyPatch) -> None:
     """And give what they give when any value is expected, odd ones among them."""
     def things(db: phantomdb.Database) -> None:
         day = datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC)

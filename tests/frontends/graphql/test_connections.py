@@ -15,7 +15,7 @@ ORDERS = ["[]", "[{weight: ASC}]", "[{weight: DESC}]", "[{weight: DESC_NULLS_LAS
 
 @pytest.mark.parametrize("is_backward", [False, True])
 @pytest.mark.parametrize("order", ORDERS)
-def test_no_gaps_and_no_repeats(order: str, is_backward: bool) -> None:
+def test_paging_during_writes_returns_each_lasting_row_once_and_in_order(order: str, is_backward: bool) -> None:
     """A client pages through all rows while others are added and removed between its requests: it sees every row that
     is there all the time exactly once, and all in the order of the connection."""
     choose = random.Random(f"{order}{is_backward}")
@@ -70,7 +70,7 @@ def test_documents_are_paged_by_keys_of_any_type() -> None:
         assert found == ["0", "1", "2", "3", "4"]
 
 
-def test_a_cursor_is_of_one_order() -> None:
+def test_foreign_or_damaged_cursors_and_wrong_page_sizes_are_refused() -> None:
     with graphql_database() as db:
         cursor = data_of(db, "{ flightConnection(first: 1) { edges { cursor } } }")[
             "flightConnection"]["edges"][0]["cursor"]

@@ -165,7 +165,7 @@ def test_a_failed_function_undoes_the_request(db: phantomdb.Database) -> None:
     assert db.sql("SELECT likes FROM note WHERE id = 1").fetchall() == [(6,)]
 
 
-def test_a_replaced_body_and_the_session_count(db: phantomdb.Database) -> None:
+def test_a_function_field_follows_its_session_and_its_current_definition(db: phantomdb.Database) -> None:
     for user in ("ada", "bob", "ada"):
         assert db.session(user=user).frontend("graphql").execute("{ me }").data == {"me": user}
     db.sql("CREATE OR REPLACE FUNCTION me() RETURNS text LANGUAGE sql STABLE AS 'SELECT ''new'''")
@@ -196,7 +196,7 @@ def test_subscriptions_to_functions_follow_commits(db: phantomdb.Database, field
         assert live.next(60).data["it"] == value
 
 
-def test_limits_hold(db: phantomdb.Database) -> None:
+def test_functions_that_exceed_the_page_limit_are_refused(db: phantomdb.Database) -> None:
     db.frontend("graphql").limits = Limits(page_rows=1)
     for text in ("{ titles }", "{ popular { id } }", "mutation { dropNotes { id } }"):
         assert codes_of(db, text) == ["too_many_rows"]

@@ -80,7 +80,7 @@ def test_a_misspelled_name_gets_a_hint(database: Database) -> None:
     assert "List5Where" in error["message"]
 
 
-def test_a_node_may_be_of_any_table(database: Database) -> None:
+def test_node_resolves_an_id_to_the_type_of_its_table(database: Database) -> None:
     [row] = database.graphql("{ list3 { _nodeId } }").data["list3"]
     found = database.graphql("query ($id: ID!) { node(id: $id) { ... on List3 { size } ... on List4 { size } } }",
                              {"id": row["_nodeId"]})

@@ -99,7 +99,7 @@ def _answers(db: phantomdb.Database) -> list[tuple[str, Any]]:
     return [(text, db.graphql(text)) for text in texts]
 
 
-def test_each_text_has_its_own_answer(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lifting_literals_changes_no_response(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     lifted = _answers(db)
     monkeypatch.setattr(DocumentLifter, "lift", lambda *_: None)
     with graphql_database(FLIGHTS + MORE) as other:
@@ -109,7 +109,7 @@ def test_each_text_has_its_own_answer(db: phantomdb.Database, monkeypatch: pytes
             assert "explain" in text or one.json == two.json, text
 
 
-def test_one_plan_serves_them_all(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_texts_that_differ_in_literals_share_a_plan(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     compiled: list[str] = []
     compile_root = Compiler.root
     monkeypatch.setattr(Compiler, "root", lambda self, name, *rest: compiled.append(name) or compile_root(
@@ -123,7 +123,7 @@ def test_one_plan_serves_them_all(db: phantomdb.Database, monkeypatch: pytest.Mo
         assert len(compiled) == 2, text                      # the first one is taken as it is
 
 
-def test_limits_hold(db: phantomdb.Database) -> None:
+def test_token_size_and_cost_limits_apply_to_lifted_texts(db: phantomdb.Database) -> None:
     graphql = db.frontend("graphql")
 
     def codes(limits: Limits, texts: list[str]) -> list[str | None]:

@@ -131,7 +131,7 @@ def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example
         txn.rollback()
 
 
-def test_all_fields_happen_or_none_does(db: phantomdb.Database) -> None:
+def test_a_failing_mutation_field_undoes_the_earlier_ones(db: phantomdb.Database) -> None:
     before = data_of(db, "{ airport { code } }")
     text = """mutation { a: insertAirport(rows: [{code: "NEW", name: "New"}]) { code }
                          b: insertAirport(rows: [{code: "JFK", name: "Again"}]) { code } }"""
@@ -186,7 +186,7 @@ def test_a_one_to_one_relation_is_updated_and_deleted() -> None:
         assert data_of(db, "{ badge { id personId } }") == {"badge": [{"id": 5, "personId": 1}]}
 
 
-def test_what_is_null_in_the_response_was_not_written() -> None:
+def test_a_resolver_error_rolls_a_mutation_back_only_if_it_nulls_the_data() -> None:
     with graphql_database("CREATE TABLE item (id integer PRIMARY KEY, price integer)") as db:
         db.sql("INSERT INTO item VALUES (1, 5)")
         graphql = db.frontend("graphql")
@@ -250,7 +250,7 @@ WIDENED: list[tuple[str, dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(("text", "variables"), WIDENED)
-def test_what_is_left_out_changes_no_more_rows(db: phantomdb.Database, text: str, variables: dict[str, Any]) -> None:
+def test_an_omitted_filter_value_is_refused(db: phantomdb.Database, text: str, variables: dict[str, Any]) -> None:
     everything = "{ flight { id miles airlineCode booking { id passenger } } }"
     before = data_of(db, everything)
     assert codes_of(db, text, variables) == ["BAD_USER_INPUT"]

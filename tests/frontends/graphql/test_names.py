@@ -27,7 +27,7 @@ def test_foreign_letters_are_transliterated() -> None:
 @pytest.mark.parametrize(("older", "newer", "expected"), [
     ("member", "member_groups", "memberGroups2"), ("member_groups", "member", "member"),
     ("line_items", "lineItems", "lineItems2"), ("item", "item_by_id", "itemById2"), ("a", "a_delta", "aDelta")])
-def test_the_older_one_keeps_its_names(older: str, newer: str, expected: str) -> None:
+def test_a_new_table_with_a_clashing_name_renames_nothing_older(older: str, newer: str, expected: str) -> None:
     with graphql_database("") as db:
         db.sql(f'CREATE TABLE "{older}" (id integer PRIMARY KEY); INSERT INTO "{older}" VALUES (1)')
         before = meanings(db)
@@ -36,7 +36,7 @@ def test_the_older_one_keeps_its_names(older: str, newer: str, expected: str) ->
         assert data_of(db, f"{{ {expected} {{ id }} }}") == {expected: [{"id": 2}]}
 
 
-def test_a_function_goes_before_a_table() -> None:
+def test_python_resolvers_win_name_clashes_with_tables_and_columns() -> None:
     with graphql_database("CREATE TABLE item (id integer PRIMARY KEY, price integer)") as db:
         db.sql("INSERT INTO item VALUES (1, 5)")
         graphql = db.frontend("graphql")

@@ -68,7 +68,7 @@ def test_a_table_called_node_gets_another_name() -> None:
             "node_": [{"id": 1, "nodeId": 1, "node": {"id": 1}}]}
 
 
-def test_a_node_is_live() -> None:
+def test_a_subscription_to_a_node_delivers_its_updates() -> None:
     with graphql_database() as db:
         known = data_of(db, "{ flightById(id: 1) { _nodeId } }")["flightById"]["_nodeId"]
         text = "subscription ($id: ID!) { node(id: $id) { ... on Flight { miles } } }"

@@ -90,7 +90,7 @@ def test_an_empty_aggregate_condition_does_not_allow_a_mutation(db: phantomdb.Da
         "BAD_USER_INPUT"]
 
 
-def test_columns_and_tables_of_such_names_keep_them() -> None:
+def test_columns_and_tables_named_like_aggregate_fields_stay_usable() -> None:
     with graphql_database("""CREATE TABLE a (id integer PRIMARY KEY, b_aggregate integer);
                              CREATE TABLE b (id integer PRIMARY KEY, a_id integer REFERENCES a);
                              CREATE TABLE b_aggregate (id integer PRIMARY KEY);

@@ -198,7 +198,7 @@ def test_writes_obey_grants_and_policies(shared: phantomdb.Database, example: Ex
 
 
 @pytest.mark.parametrize("text", NOT_IN_THE_SCHEMA)
-def test_what_is_not_granted_is_not_there(shared: phantomdb.Database, text: str) -> None:
+def test_fields_without_a_grant_fail_validation(shared: phantomdb.Database, text: str) -> None:
     assert As(shared).graphql(text).errors[0]["extensions"]["code"] == "GRAPHQL_VALIDATION_FAILED"
 
 
@@ -212,7 +212,7 @@ def test_schemas_are_valid(shared: phantomdb.Database, role: str) -> None:
     assert ("  note: Note\n" in text) == (role != "nobody"), "a relation to a table with policies is nullable"
 
 
-def test_hints_and_ids_tell_nothing(shared: phantomdb.Database) -> None:
+def test_suggestions_and_node_ids_reveal_nothing_hidden(shared: phantomdb.Database) -> None:
     ada = As(shared)
     for text in ("{ payrol { id } }", "{ person { secre } }", "query ($w: PayrolWhere) { me }"):
         assert b"Did you mean" in shared.graphql(text).json

@@ -72,7 +72,7 @@ def test_subscribers_hold_what_a_query_gives_after_any_history(seed: int) -> Non
         assert held["count"] == data_of(db, "{ flightAggregate { count } }")["flightAggregate"]
 
 
-def test_equal_subscriptions_share_what_is_written() -> None:
+def test_equal_subscriptions_share_one_response_object() -> None:
     text = "subscription ($n: Int) { flightDeltas(where: {miles: {gt: $n}}) { steps { row { miles } } } }"
     with graphql_database() as db:
         equal = [db.frontend("graphql").begin(text, {"n": 1, "unused": unused}) for unused in range(5)]

@@ -77,7 +77,7 @@ def client(wire: Wire, way: str) -> Wire:
 
 
 @each_way
-def test_nothing_takes_a_thread(db: phantomdb.Database, client: Wire, way: str, admission: Admission) -> None:
+def test_known_statements_take_no_thread(db: phantomdb.Database, client: Wire, way: str, admission: Admission) -> None:
     def counts() -> dict[str, int]:
         for server in admission.ports:
             server.count()
@@ -96,7 +96,7 @@ def test_nothing_takes_a_thread(db: phantomdb.Database, client: Wire, way: str, 
 
 
 @each_way
-def test_begin_may_have_to_read_the_disk(db: phantomdb.Database, client: Wire, way: str) -> None:
+def test_begin_succeeds_when_it_must_read_the_disk(db: phantomdb.Database, client: Wire, way: str) -> None:
     """The loop may not, and leaves that BEGIN to a thread."""
     for number in range(1, 6):
         db.sql(f"CREATE TABLE other_{number} (id integer)")
@@ -139,7 +139,7 @@ def test_known_statements_obey_rights_and_policies(db: phantomdb.Database, clien
     assert ask(client, way, READ, 2) == ["42501"]
 
 
-def test_a_collection_may_get_new_fields(db: phantomdb.Database, connect: Connect) -> None:
+def test_a_cached_query_sees_new_fields_and_types_of_a_collection(db: phantomdb.Database, connect: Connect) -> None:
     client = connect(prepare_threshold=None)
     db.collection("people").insert_one({"_id": 1, "age": 30})
     for _ in range(3):
@@ -206,7 +206,7 @@ def test_waiting_changes_run_in_the_order_of_their_arrival(
     assert db.sql(READ.format(1)).scalar() == expected
 
 
-def test_a_change_may_fail_after_its_wait(begun: Callable[[], Wire], blocked: Callable[..., None]) -> None:
+def test_a_waiting_update_checks_the_new_row(begun: Callable[[], Wire], blocked: Callable[..., None]) -> None:
     first, second, third = begun(), begun(), begun()
     ask(first, "simple", ADD, 600, 1)
     blocked(second, ADD, 600, 1)
@@ -297,7 +297,7 @@ def test_a_commit_is_answered_when_the_disk_has_it(last: tuple[Any, ...]) -> Non
         assert db.sql(READ.format(1)).scalar() == 2
 
 
-def test_what_a_commit_changes_in_the_session_is_told(begun: Callable[[], Wire]) -> None:
+def test_commit_reports_reverted_settings_and_deferred_violations(begun: Callable[[], Wire]) -> None:
     client = begun()
     client.ask(query("SET LOCAL timezone = 'Asia/Tokyo'"))
     for one in [("COMMIT",), ("BEGIN",), (ADD, 1, 1), ("SET LOCAL application_name = 'brief'",)]:

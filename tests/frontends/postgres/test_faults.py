@@ -76,7 +76,7 @@ def test_damaged_messages_are_never_a_fault_of_the_server(port: int, caplog: pyt
     assert not [record for record in caplog.records if record.exc_info]
 
 
-def test_copy_has_the_limit_of_files(db: phantomdb.Database) -> None:
+def test_copy_beyond_the_file_size_limit_is_refused_and_loads_nothing(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE t (n integer)")
     with closing(Admission(ServerOptions(file_bytes_max=1000))) as admission, served(db, admission=admission) as port, \
             closing(Wire(port)) as client:
@@ -87,7 +87,7 @@ def test_copy_has_the_limit_of_files(db: phantomdb.Database) -> None:
 
 
 @pytest.mark.parametrize("text", [ENDLESS, f"COPY ({ENDLESS}) TO STDOUT"], ids=["query", "copy"])
-def test_a_long_answer_waits_for_its_reader(db: phantomdb.Database, port: int, wire: Wire, text: str) -> None:
+def test_an_unread_answer_keeps_its_transaction_open(db: phantomdb.Database, port: int, wire: Wire, text: str) -> None:
     """60 MB do not fit into the buffers, so the transaction cannot end before the client has read, or is gone."""
     def is_free() -> bool:
         return bool(db.sql("SELECT pg_try_advisory_xact_lock(1)").scalar())
@@ -100,7 +100,7 @@ def test_a_long_answer_waits_for_its_reader(db: phantomdb.Database, port: int, w
     until(is_free)
 
 
-def test_a_listener_that_takes_nothing_is_told_so(db: phantomdb.Database, wire: Wire, monkeypatch: pytest.MonkeyPatch
+def test_a_listener_that_overflows_gets_feed_lost(db: phantomdb.Database, wire: Wire, monkeypatch: pytest.MonkeyPatch
                                                   ) -> None:
     monkeypatch.setattr(hub, "QUEUED_BYTES_MAX", 10_000)
     wire.ask(query("LISTEN a"))

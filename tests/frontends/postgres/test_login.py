@@ -75,7 +75,7 @@ def first_message(data: bytes, mechanism: str = "SCRAM-SHA-256") -> bytes:
     [first_message(b"p=tls-server-end-point,,n=,r=a")], [message(b"p", b"x" * 20_000)],
     [first_message(b"n,,n=,r=a"), message(b"p", b"c=biws,r=a,p=" + b"A" * 43 + b"=")],
     [first_message(b"n,,n=,r=a"), query("SELECT 1")]], ids=range(8))
-def test_nothing_but_a_proof_gets_in(db: phantomdb.Database, tmp_path: Path, messages: list[bytes]) -> None:
+def test_a_login_without_a_valid_proof_is_fatal(db: phantomdb.Database, tmp_path: Path, messages: list[bytes]) -> None:
     keys.add(tmp_path, "ada", Role.ADMIN)
     with served(db, keys=keys.KeyRing(tmp_path / keys.FILE_NAME)) as port, closing(Wire(port)) as client:
         answers = client.ask(startup(), *messages, query("SELECT 1"))
@@ -95,7 +95,7 @@ def test_other_machines_need_tls(db: phantomdb.Database, tmp_path: Path, certifi
             assert len(rows) == 20_000
 
 
-def test_what_was_sent_before_tls_does_not_count(db: phantomdb.Database, certificate: tuple[Path, Path]) -> None:
+def test_plaintext_sent_after_a_tls_request_is_refused(db: phantomdb.Database, certificate: tuple[Path, Path]) -> None:
     with served(db, tls=tls_context(*certificate)) as port, closing(Wire(port)) as client:
         assert letters(client.ask(message(b"", struct.pack(">I", 80877103)), startup())) == "E"
 
@@ -128,7 +128,7 @@ def test_a_client_gets_the_database_that_it_names(port: int, connect: Connect) -
         connect().execute("TABLE item")
 
 
-def test_reset_returns_to_the_settings_of_the_start(port: int, connect: Connect) -> None:
+def test_reset_all_returns_to_the_startup_options(port: int, connect: Connect) -> None:
     client = connect(options=r"-c search_path=a,\ b --statement-timeout=5min -cTimeZone=Asia/Tokyo",
                      application_name="x")
     for text in ("SELECT 1", "SET search_path = c; SET default_transaction_isolation = serializable; RESET ALL",
@@ -148,7 +148,7 @@ def test_newer_versions_are_negotiated_and_older_ones_refused(port: int) -> None
         assert [answer.fields["C"] for answer in older.ask(startup(2 << 16))] == ["0A000"]
 
 
-def test_only_the_secret_cancels(db: phantomdb.Database, port: int) -> None:
+def test_a_cancel_request_needs_the_right_secret_key(db: phantomdb.Database, port: int) -> None:
     def cancel(key: bytes) -> None:
         with socket.create_connection(("127.0.0.1", port), PATIENCE_S) as line:
             line.sendall(message(b"", struct.pack(">I", 80877102) + key))

@@ -134,7 +134,7 @@ def test_a_series_takes_parameters(sql: SqlSession) -> None:
                        (first, first + 2 * day, first + day)).fetchall() == [(first + 2 * day,)]
 
 
-def test_percentiles_are_no_numerics(sql: SqlSession) -> None:
+def test_percentile_cont_of_numerics_gives_a_float(sql: SqlSession) -> None:
     query = "SELECT percentile_cont({}) WITHIN GROUP (ORDER BY v{}) FROM (VALUES (1.25), (2.50), (0.01)) x(v)"
     assert sql.execute(query.format("0.25", "")).scalar() == pytest.approx(0.63)
     assert sql.execute(query.format("0.25", " DESC")).scalar() == pytest.approx(1.875)
@@ -182,7 +182,7 @@ def test_a_window_works_without_from(sql: SqlSession) -> None:
     "round(n, 1)", "trunc(n, 0)", "round(n, -1)", "sum(round(n, 1)) OVER ()", "(SELECT sum(round(n, 1)) FROM price)",
     "(SELECT max(round(n, 1)) FROM price)", "round(n, 1) * 2", "round(n, 1) + round(n, 2)", "-round(n, 1)",
     "id::numeric(38, 1)", "sum(id::bigint) OVER ()", "sum(id::numeric(8, 1) * 2) OVER ()"])
-def test_a_numeric_with_few_places_takes_none_from_others(other: str) -> None:
+def test_numerics_of_mixed_scales_give_the_same_values_in_both_executors(other: str) -> None:
     texts = [f"SELECT {value} FROM price ORDER BY id" for value in (
         "coalesce(n, {0})", "CASE WHEN id = 1 THEN n ELSE {0} END", "least(n, {0})", "n + {0}", "n = {0}", "n < {0}",
         "n IN (0, {0})", "ARRAY[n, {0}]", "n / 4 - {0}", "n * {0}")]
@@ -197,7 +197,7 @@ def test_a_numeric_with_few_places_takes_none_from_others(other: str) -> None:
         assert answers[0][text] == answers[1][text], text
 
 
-def test_numerics_of_other_scales_meet(sql: SqlSession) -> None:
+def test_the_vector_executor_does_not_round_numerics_of_mixed_scales(sql: SqlSession) -> None:
     """DuckDB would round to the smaller scale: 0.25 beside a column with 1.5 in it."""
     sql.execute("""CREATE TABLE price (id integer, n numeric); INSERT INTO price VALUES (1, 1.5), (2, NULL), (3, 7);
                    CREATE TABLE other_price (id integer, n numeric);

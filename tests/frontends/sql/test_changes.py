@@ -180,7 +180,7 @@ def test_create_table_as_keeps_declared_digits_only(sql: SqlSession) -> None:
     assert caught.value.sqlstate == "22003"
 
 
-def test_a_list_is_an_array_or_a_document_as_its_place_asks(sql: SqlSession) -> None:
+def test_a_list_parameter_becomes_an_array_or_jsonb_by_its_context(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE lists (id integer PRIMARY KEY, a integer[], j jsonb)")
     for number, value in enumerate(([], [1, 2], [], [None])):
         sql.execute("INSERT INTO lists VALUES (?, ?, ?)", (number, value, value))

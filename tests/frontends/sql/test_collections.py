@@ -68,7 +68,7 @@ def test_sql_changes_the_fields_of_documents(sql: SqlSession, text: str, expecte
         assert sql.execute("SELECT _doc FROM people WHERE _id = ?", [expected["_id"]]).fetchall() == [(expected,)]
 
 
-def test_tools_see_the_columns(sql: SqlSession) -> None:
+def test_system_catalogs_list_the_inferred_columns_of_a_collection(sql: SqlSession) -> None:
     assert sql.execute("SELECT column_name, data_type, is_nullable FROM information_schema.columns WHERE table_name = "
                        "'people' ORDER BY ordinal_position").fetchall() == [
         ("_id", "bigint", "NO"), ("name", "text", "YES"), ("age", "bigint", "YES"), ("at", "jsonb", "YES"),
@@ -85,7 +85,7 @@ def test_an_id_that_is_not_given_is_an_object_id(sql: SqlSession) -> None:
         made[1][0], made[0][0]]
 
 
-def test_a_statement_meets_values_of_other_types(sql: SqlSession) -> None:
+def test_statements_adapt_when_a_field_gets_values_of_another_type(sql: SqlSession) -> None:
     sql.execute("BEGIN")
     sql.execute("INSERT INTO people (_id, name, age) SELECT i, 'x', i FROM generate_series(100, 700) i")
     sql.execute("COMMIT")
@@ -105,7 +105,7 @@ def test_a_statement_meets_values_of_other_types(sql: SqlSession) -> None:
     assert sql.execute("SELECT * FROM copy ORDER BY 1").fetchall() == [(1, 36.0), (2, 1.5)]
 
 
-def test_an_empty_collection_has_every_field(sql: SqlSession) -> None:
+def test_any_field_name_is_accepted_in_an_empty_collection(sql: SqlSession) -> None:
     sql.execute("CREATE COLLECTION none")
     assert sql.execute("UPDATE none SET a = a + 1, b = lower(b) WHERE c > 5").row_count == 0
     assert sql.execute("SELECT sum(a), max(b) FROM none").fetchall() == [(None, None)]

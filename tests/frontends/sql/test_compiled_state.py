@@ -23,7 +23,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield opened
 
 
-def test_guarded_rows_use_none_of_their_own_fields() -> None:
+def test_guarded_rows_override_every_field_of_their_base() -> None:
     assert {name for name in vars(RowsFields) if not name.startswith("__")} <= set(vars(GuardedRows))
 
 
@@ -34,7 +34,7 @@ def test_a_result_can_be_copied(db: phantomdb.Database) -> None:
             assert (other.names, other.tag, other.row_count, other.fetchall()) == (("id", "n"), "SELECT", 1, [(1, 0)])
 
 
-def test_a_description_is_the_callers_own(db: phantomdb.Database) -> None:
+def test_clearing_a_description_does_not_affect_later_ones(db: phantomdb.Database) -> None:
     connection = phantomdb.dbapi.connect(db)
     for _ in range(4):
         description = connection.execute("SELECT id, n FROM t WHERE id = ?", [1]).description

@@ -44,7 +44,7 @@ def test_a_replaced_function_is_called(connection: dbapi.Connection) -> None:
     assert thrice(connection, "SELECT f(?)", 10) == [12] * 3
 
 
-def test_effects_happen_once(connection: dbapi.Connection) -> None:
+def test_side_effects_of_a_function_happen_once_per_call(connection: dbapi.Connection) -> None:
     connection.execute("CREATE SEQUENCE s")
     connection.execute(FUNCTION.format("IF x = 1 THEN RETURN nextval('s'); ELSIF x = 2 THEN RAISE NOTICE 'two'; "
                                        "ELSIF x = 3 THEN INSERT INTO t VALUES (currval('s')); END IF; RETURN 4 / x"))

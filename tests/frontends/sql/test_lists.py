@@ -73,7 +73,7 @@ def test_a_list_may_be_longer_than_the_limit_of_parameters(sql: SqlSession) -> N
     assert sql.execute("SELECT count(*) FROM item WHERE id IN (?)", [[1, 5, 2000]]).fetchall() == [(2,)]
 
 
-def test_errors_keep_their_places(sql: SqlSession) -> None:
+def test_error_positions_are_right_after_a_long_list(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE item (id integer PRIMARY KEY)")
     numbers = ", ".join(map(str, range(2000)))
     for text in (f"SELECT 'ä' FROM item WHERE id IN ({numbers}) AND nosuch = 5",
@@ -110,7 +110,7 @@ def test_a_list_of_rows_is_looked_up_by_the_key(sql: SqlSession, count: int) -> 
             sql.execute(f"SELECT (a, b) IN ({rows}, (1, 'x', 2)) FROM item")
 
 
-def test_a_choice_is_a_list(sql: SqlSession) -> None:
+def test_an_or_of_equalities_uses_a_key_or_an_index(sql: SqlSession) -> None:
     """a = 1 OR a = 2: served by a key or an index."""
     sql.execute("CREATE TABLE item (id integer PRIMARY KEY, a text, b integer)")
     sql.execute("CREATE INDEX ON item (a)")

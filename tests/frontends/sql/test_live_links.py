@@ -49,7 +49,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 
 @pytest.mark.parametrize("most_rows", [1, links.MOST_ROWS])
-def test_no_change_is_missed(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, most_rows: int) -> None:
+def test_live_rows_equal_a_fresh_query(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, most_rows: int) -> None:
     monkeypatch.setattr(links, "MOST_ROWS", most_rows)
     links._query.cache_clear()
     choose, live = random.Random(most_rows), {text: db.live(text) for text in NARROWED + OTHERS}
@@ -80,7 +80,7 @@ def test_a_commit_between_reading_and_watching_a_link_is_seen(db: phantomdb.Data
 
 
 @pytest.mark.parametrize("text", NARROWED)
-def test_rows_of_others_run_no_query(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, text: str) -> None:
+def test_unrelated_changes_rerun_no_query(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, text: str) -> None:
     live = db.live(text)
     live.next(0)
     live.next(0)

@@ -46,7 +46,7 @@ def rows(sql: SqlSession, text: str) -> list[tuple[Any, ...]]:
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
-def test_counters_meet_no_conflict(sql: SqlSession, isolation: Isolation) -> None:
+def test_increments_after_select_for_update_never_conflict(sql: SqlSession, isolation: Isolation) -> None:
     conflicts: list[BaseException] = []
 
     def count(times: int) -> None:
@@ -126,7 +126,7 @@ def test_for_share_locks_nothing_and_is_validated(sql: SqlSession, other: SqlSes
         sql.session.commit()
 
 
-def test_rows_outside_of_the_answer_are_free(sql: SqlSession, other: SqlSession) -> None:
+def test_for_update_with_a_limit_locks_only_the_returned_rows(sql: SqlSession, other: SqlSession) -> None:
     sql.session.begin("snapshot")
     assert rows(sql, "SELECT id FROM job ORDER BY id DESC LIMIT 1 FOR UPDATE") == [(4,)]
     other.execute("UPDATE job SET state = 'x' WHERE id = 3")
@@ -204,8 +204,8 @@ def test_malformed_lock_statements_are_syntax_errors(sql: SqlSession, text: str)
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
 @pytest.mark.parametrize("change", ["CREATE OR REPLACE VIEW open_job AS SELECT * FROM job WHERE state = 'done'",
                                     "DROP VIEW open_job"])
-def test_a_view_used_by_a_writer_must_stay(sql: SqlSession, other: SqlSession, change: str, isolation: Isolation
-                                           ) -> None:
+def test_changing_a_view_conflicts_with_its_user(sql: SqlSession, other: SqlSession, change: str, isolation: Isolation
+                                                 ) -> None:
     sql.session.begin(isolation)
     sql.execute("INSERT INTO part SELECT id + 100, id, 0 FROM open_job")
     other.execute(change)
@@ -238,7 +238,7 @@ def test_workers_of_a_queue_do_not_refuse_each_other() -> None:
         assert two == [(22,), (23,)]
 
 
-def test_what_skip_locked_reads_besides_counts() -> None:
+def test_skip_locked_still_validates_reads_of_other_tables() -> None:
     """Another table in the statement is read as always."""
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE job (id integer PRIMARY KEY)")
@@ -253,7 +253,7 @@ def test_what_skip_locked_reads_besides_counts() -> None:
             worker.commit()
 
 
-def test_a_failed_transaction_holds_nothing() -> None:
+def test_a_failed_transaction_releases_its_locks_before_rollback() -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE account (id integer PRIMARY KEY)")
         db.sql("INSERT INTO account VALUES (1)")

@@ -87,7 +87,7 @@ def test_special_parameters_work_on_both_paths(sql: SqlSession) -> None:
     assert sql.execute("SELECT count(*) FROM p WHERE m = ? AND n = ?", (NAN, INFINITY)).fetchone() == (3,)
 
 
-def test_what_duckdb_has_no_numerics_for_says_so(sql: SqlSession) -> None:
+def test_numeric_nan_sorts_by_default_and_is_refused_by_the_vector_executor(sql: SqlSession) -> None:
     query = "SELECT id, row_number() OVER (ORDER BY n) FROM t ORDER BY 2"
     assert [row[0] for row in sql.execute(query).fetchall()] == [3, 4, 2, 1, 5]
     sql.session.only_executor = "vector"

@@ -31,7 +31,7 @@ def test_each_clause_gives_postgresqls_rows(sql: SqlSession, query: str, expecte
     ("NULL::text || id / 0", None), ("NULL::integer = id / 0", None), ("abs(NULL::integer - id / 0)", None),
     ("(NULL::integer + id) * 1.5 * (id / 0)", None), ("coalesce(NULL::integer + id / 0, 5)", 5),
     ("concat(NULL::text, 'x')", "x"), ("NULL::integer IS DISTINCT FROM id", True), ("greatest(NULL::integer, 7)", 7)])
-def test_a_function_of_null_computes_nothing_else(sql: SqlSession, expression: str, expected: Any) -> None:
+def test_a_null_constant_skips_the_other_operands(sql: SqlSession, expression: str, expected: Any) -> None:
     """PostgreSQL sees it before a row is read, so what would raise beside the NULL does not."""
     for end in ("WHERE id = 1", "ORDER BY 1 LIMIT 1", "GROUP BY id LIMIT 1"):
         assert sql.execute(f"SELECT {expression} FROM item {end}").fetchall() == [(expected,)]
@@ -102,7 +102,7 @@ def test_output_columns_get_postgresqls_names(sql: SqlSession) -> None:
     assert result.names == ("id", "?column?", "count", "text", "x", "case", "Mixed", "coalesce")
 
 
-def test_nesting_is_looked_at_once(sql: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_planning_work_stays_bounded_in_deep_nesting(sql: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
     """However deep subqueries and derived tables stand, planning looks at each part of them a few times."""
     counts = dict.fromkeys(("_push_all", "_pruned", "node"), 0)
 

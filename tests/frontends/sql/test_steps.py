@@ -58,7 +58,7 @@ def test_an_error_undoes_all_steps(sql: SqlSession) -> None:
     "RETURNING id"),
     ("WITH job AS (SELECT id FROM item WHERE n < 5 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) "
     "UPDATE item SET n = ? FROM job WHERE item.id = job.id RETURNING item.id")])
-def test_the_first_of_a_queue_is_taken(sql: SqlSession, take: str) -> None:
+def test_update_with_skip_locked_takes_the_jobs_of_a_queue_in_order(sql: SqlSession, take: str) -> None:
     assert [rows(sql, take, 10 + i) for i in range(10)] == [[(i,)] for i in range(1, 10)] + [[]]
 
 

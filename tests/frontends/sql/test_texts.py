@@ -47,7 +47,7 @@ def test_an_error_undoes_the_statements_of_its_transaction(sql: SqlSession, text
     assert sql.execute("SELECT to_regclass('u')::text").fetchall() == [(None,)]
 
 
-def test_modes_of_begin_come_too_late(sql: SqlSession) -> None:
+def test_begin_cannot_set_the_isolation_level_after_a_query_in_the_same_text(sql: SqlSession) -> None:
     sql.execute("INSERT INTO t VALUES (1); BEGIN READ ONLY; SELECT a FROM t; COMMIT")
     with pytest.raises(QueryError, match="before the first query"):
         sql.execute("INSERT INTO t VALUES (2); BEGIN ISOLATION LEVEL READ COMMITTED; COMMIT")

@@ -82,7 +82,7 @@ def test_each_spelling_of_rollback_drops_the_rows(sql: SqlSession, end: str) -> 
 
 
 @pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK"])
-def test_and_chain_begins_another_of_the_kind(sql: SqlSession, end: str) -> None:
+def test_and_chain_begins_a_transaction_with_the_same_modes(sql: SqlSession, end: str) -> None:
     with pytest.raises(e.NoActiveTransaction):
         sql.execute(f"{end} AND CHAIN")
     sql.execute(f"BEGIN ISOLATION LEVEL REPEATABLE READ; INSERT INTO t VALUES (1); {end} AND CHAIN")
@@ -96,7 +96,7 @@ def test_and_chain_begins_another_of_the_kind(sql: SqlSession, end: str) -> None
     assert show(sql, "transaction_read_only") == "on"
 
 
-def test_what_makes_no_sense_is_remarked(sql: SqlSession) -> None:
+def test_misplaced_transaction_statements_give_a_notice(sql: SqlSession) -> None:
     for text in ("COMMIT", "ROLLBACK", "SET TRANSACTION READ ONLY", "SET CONSTRAINTS ALL DEFERRED",
                  "SET LOCAL timezone = 'UTC'"):
         sql.execute(text)
@@ -186,7 +186,7 @@ def test_show_gives_what_set_has_set(sql: SqlSession, text: str, name: str, show
     assert show(sql, name) == shown
 
 
-def test_settings_have_effects(sql: SqlSession) -> None:
+def test_search_path_timezone_and_statement_timeout_take_effect(sql: SqlSession) -> None:
     sql.execute("CREATE SCHEMA other; CREATE TABLE other.only_there (a int)")
     with pytest.raises(e.UndefinedTable):
         sql.execute("SELECT * FROM only_there")
@@ -320,7 +320,7 @@ def test_checkpoint_and_vacuum_run_outside_transactions(sql: SqlSession, databas
     "CLUSTER t", "COMMIT PREPARED 'x'", "PREPARE TRANSACTION 'x'", "SET TRANSACTION SNAPSHOT 'x'",
     "DECLARE c BINARY CURSOR FOR SELECT 1",
 ])
-def test_what_is_not_there_is_refused_by_its_name(sql: SqlSession, text: str) -> None:
+def test_unsupported_utility_statements_are_refused_with_a_position(sql: SqlSession, text: str) -> None:
     with pytest.raises(e.FeatureNotSupported) as caught:
         sql.execute(text)
     assert caught.value.position is not None
@@ -336,13 +336,13 @@ def test_syntax_errors_have_a_position(sql: SqlSession, text: str, position: int
     assert caught.value.position == position
 
 
-def test_a_statement_comes_again_with_other_types(sql: SqlSession) -> None:
+def test_one_text_runs_with_parameters_of_different_types(sql: SqlSession) -> None:
     assert values(sql, "SELECT ?", 1) == [1] and values(sql, "SELECT ?", "a") == ["a"]
 
 
 # -------------------------------------------------------------------- Database.sql, Transaction.sql
 
-def test_each_thread_has_a_session(database: phantomdb.Database) -> None:
+def test_an_open_transaction_is_invisible_to_other_threads(database: phantomdb.Database) -> None:
     database.sql("BEGIN")
     database.sql("INSERT INTO t VALUES (1)")
     seen: list[Any] = []

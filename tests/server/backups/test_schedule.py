@@ -110,7 +110,7 @@ def test_files_that_disappear_lead_to_a_new_base(tmp_path: Path, lost: str, erro
     assert "have disappeared" in errors() and "stops before" not in errors()
 
 
-def test_a_place_is_taken_back_from_another_database(tmp_path: Path, errors: Callable[[], str]) -> None:
+def test_backups_add_a_base_after_another_database_wrote_there(tmp_path: Path, errors: Callable[[], str]) -> None:
     archive = tmp_path / "b"
     with served(TABLE, backup_to=str(archive), backup_changes_s=0.05) as client:
         client.sql("INSERT INTO t VALUES (1)")
@@ -141,7 +141,7 @@ def test_a_commit_that_is_too_large_leads_to_a_new_base(tmp_path: Path, monkeypa
     assert rows(tmp_path / "b", tmp_path / "now") == (501,)
 
 
-def test_the_routes_are_an_admins(tmp_path: Path) -> None:
+def test_backup_routes_need_an_admin_key(tmp_path: Path) -> None:
     writer, admin = ({"Authorization": f"Bearer {keys.add(tmp_path, role, role_named(role))}"}
                      for role in ("writer", "admin"))
     with served(TABLE, keys_folder=str(tmp_path)) as client:

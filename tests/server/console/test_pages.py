@@ -45,7 +45,7 @@ def test_pages_name_only_files_that_are_there(client: Client) -> None:
             assert (path.parent / name).exists(), f"{path.name} imports {name}"
 
 
-def test_the_page_names_all_modules_it_begins_with(client: Client) -> None:
+def test_the_page_preloads_every_module_that_main_imports(client: Client) -> None:
     """So the browser asks for all at once, and not for one after the other."""
     page = (console.STATIC / "index.html").read_text("utf-8")
     named = set(re.findall(r'modulepreload" href="console/([^"]+)"', page))
@@ -100,7 +100,7 @@ def test_an_error_is_marked_where_it_is(browser: Browser) -> None:
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_a_plan_is_a_tree(browser: Browser) -> None:
+def test_the_plan_button_shows_the_plan_as_a_tree(browser: Browser) -> None:
     ready(browser).press("SELECT a.name FROM flight JOIN airline a USING (carrier) WHERE id < 9", browser.keys.ESCAPE,
                          browser.keys.TAB)
     browser.run("[...document.querySelectorAll('button')].find(button => button.textContent === 'Plan').click()")
@@ -287,7 +287,7 @@ def test_graphql_queries_and_subscriptions_run_in_the_page(browser: Browser, cli
 
 @pytest.mark.long
 @pytest.mark.sample
-def test_what_the_database_holds_is_text(browser: Browser) -> None:
+def test_html_in_names_and_values_is_shown_as_text(browser: Browser) -> None:
     ready(browser)
     browser.run("[...document.querySelectorAll('#catalog a')].find(link => link.textContent.includes('img')).click()")
     browser.wait("rows", lambda: browser.cells() == [["1", BAD]])

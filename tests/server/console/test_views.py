@@ -80,7 +80,7 @@ def test_back_and_reload_give_the_same_view(browser: Browser) -> None:
     browser.wait("shown column", lambda: shown(browser)[0] == ["id", "day", "carrier", "delay", "price"])
 
 
-def test_a_statement_is_found_again_and_only_read(browser: Browser, client: Client) -> None:
+def test_a_statement_in_the_url_runs_by_itself_only_if_it_reads(browser: Browser, client: Client) -> None:
     ready(browser).query("SELECT name FROM airline WHERE carrier = 'DL'")
     browser.wait("answer", lambda: browser.cells() == [["Delta"]])
     browser.driver.refresh()
@@ -103,7 +103,7 @@ def saved(browser: Browser, files: Path, name: str, *, is_exact: bool = True) ->
     return text
 
 
-def test_answers_are_saved_whole(browser: Browser, files: Path) -> None:
+def test_csv_and_json_downloads_hold_all_rows(browser: Browser, files: Path) -> None:
     ready(browser, f"{FLIGHTS}?filter=id+%3E+1&hide=carrier")
     browser.wait("rows", lambda: len(browser.cells()) == 100)
     lines = saved(browser, files, "flight.csv").splitlines()
@@ -128,7 +128,7 @@ def test_texts_stay_texts_in_a_spreadsheet(browser: Browser, client: Client, fil
     assert saved(browser, files, "answer.csv") == "a,@b,c\n-1,=1+1,- ü\n"
 
 
-def test_the_address_has_what_a_chart_shows(browser: Browser) -> None:
+def test_chart_settings_survive_reload_and_back(browser: Browser) -> None:
     ready(browser).query("SELECT carrier, min(delay) AS low, max(delay) AS high FROM flight GROUP BY 1 ORDER BY 1")
     browser.wait("answer", browser.cells)
     click(browser, "Chart")
@@ -146,7 +146,7 @@ def test_the_address_has_what_a_chart_shows(browser: Browser) -> None:
     browser.wait("the first", lambda: browser.run(chosen) == ["Points", "low", "high"])
 
 
-def test_the_key_stays_in_view(browser: Browser) -> None:
+def test_the_first_column_stays_in_place_when_the_grid_scrolls_sideways(browser: Browser) -> None:
     ready(browser, FLIGHTS)
     browser.wait("rows", browser.cells)
     left = "return document.querySelector('tbody td').getBoundingClientRect().left"
@@ -188,7 +188,7 @@ def test_an_ambiguous_file_asks_how_it_is_read(browser: Browser, client: Client,
     assert client.rows("SELECT day::text FROM trips") == [["2024-01-02"]]
 
 
-def test_the_first_page_has_something_to_try(browser: Browser) -> None:
+def test_the_start_page_offers_example_queries_that_run(browser: Browser) -> None:
     ready(browser)
     ideas = browser.run("return [...document.querySelectorAll('.ideas button')].map(one => one.textContent)")
     assert len(ideas) == 3

@@ -20,7 +20,7 @@ from tests.support.server.served import serving
 from tests.support.waiting import PATIENCE_S, until
 
 
-def test_values_go_both_ways(server: Server) -> None:
+def test_values_of_each_type_are_inserted_and_selected_unchanged(server: Server) -> None:
     row = (1, 2.5, "ä'", b"\0", True, Decimal("1.50"), datetime.date(2020, 2, 29), [1, None],
            datetime.datetime(2020, 1, 1, 1, 1, 1, 5, datetime.UTC), '{"a": 1}', None)
     with adbc(server.flight, server.keys["admin"]) as (_, cursor):
@@ -93,7 +93,7 @@ def test_an_upload_that_breaks_off_or_is_too_large_adds_nothing(serve: Callable[
     assert server.db.sql("SELECT count(*) FROM item").scalar() == 2
 
 
-def test_transactions_have_statements_and_ingestions(server: Server) -> None:
+def test_statements_and_ingestions_commit_and_roll_back_together(server: Server) -> None:
     with adbc(server.flight, server.keys["writer"], autocommit=False) as (connection, cursor):
         for name, end in (("a", connection.commit), ("b", connection.rollback), ("c", connection.commit)):
             cursor.execute("INSERT INTO item (name) VALUES (?)", [name])     # prepared in the first transaction
@@ -128,7 +128,7 @@ def test_nothing_commits_by_itself_after_a_transaction_has_expired(server: Serve
     assert server.db.sql("SELECT count(*) FROM item").scalar() == 1
 
 
-def test_a_transaction_is_of_its_key_and_counts_what_it_has_ingested(server: Server) -> None:
+def test_commit_is_refused_for_another_key_or_a_wrong_row_count(server: Server) -> None:
     own, other = server.client(Flight), server.client(Flight, "admin")
     own.begin()
     own.insert()

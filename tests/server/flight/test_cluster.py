@@ -34,7 +34,7 @@ def nodes(tmp_path: Path) -> Iterator[dict[str, Server]]:
 
 
 @pytest.mark.sample
-def test_a_node_is_killed_between_two_batches(nodes: dict[str, Server], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_restarts_when_its_node_is_killed(nodes: dict[str, Server], monkeypatch: pytest.MonkeyPatch) -> None:
     urls = list(nodes)
     client = spark_client.Client.of({"url": ",".join(urls), "partitions": "3"}, 600)
     query = "SELECT id, balance, repeat('x', 200000) AS padding FROM account"    # more than the sockets take

@@ -22,7 +22,7 @@ def divided(server: Server, role: str = "reader", key: str | None = None) -> Fli
     return client
 
 
-def test_the_partitions_are_one_snapshot(server: Server) -> None:
+def test_all_partitions_of_a_query_read_one_snapshot(server: Server) -> None:
     client, random = divided(server), Random(1)
     before, rows = server.db.sql("TABLE account").fetchall(), []
     tickets = client.tickets("SELECT id, balance, now() FROM account")
@@ -119,7 +119,7 @@ def test_results_that_wait_are_limited_and_read_once(serve: Callable[..., Server
     assert client.rows(*client.tickets("SELECT count(*) FROM item WHERE random() < 2")) == [(2,)]
 
 
-def test_a_ticket_is_sealed_and_of_one_key(server: Server) -> None:
+def test_a_ticket_is_opaque_and_refused_if_altered_or_used_by_another_key(server: Server) -> None:
     admin = divided(server, "admin")
     ticket = admin.tickets("SELECT balance FROM account")[0]
     assert b"account" not in ticket.ticket

@@ -61,7 +61,7 @@ def test_other_operations_are_refused(client: Client, text: str) -> None:
     assert ask(client, text) == ask(client, text, digest) == ask(client, id_=digest) == REFUSED
 
 
-def test_a_name_that_is_there_twice_hides_nothing(client: Client) -> None:
+def test_a_document_that_repeats_a_stored_operations_name_is_refused(client: Client) -> None:
     assert ask(client, "query Count { item { price } }" + DOCUMENT, operationName="Count") in (
         REFUSED, "GRAPHQL_VALIDATION_FAILED")
 

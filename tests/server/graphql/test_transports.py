@@ -215,7 +215,7 @@ def test_half_open_connections_are_found(monkeypatch: pytest.MonkeyPatch) -> Non
         wait_for_nobody(client)
 
 
-def test_slow_clients_harm_nobody(client: Client) -> None:
+def test_a_slow_subscriber_gets_the_last_state_and_delays_no_other(client: Client) -> None:
     """Who does not read gets, in the end, the last state; the others everything at once."""
     text = "subscription { airportByCode(code: \"JFK\") { name } }"
     with socket.socket() as small:                           # else the kernel holds all of it for the client

@@ -24,8 +24,8 @@ def db() -> Iterator[RemoteDatabase]:
     (INSERT, ["cup"], "SELECT lastval()"),
     ("PREPARE one AS SELECT 1", [], "EXECUTE one"),
     ("CREATE TEMPORARY TABLE scratch (a int)", [], "SELECT * FROM scratch")])
-def test_the_next_transaction_has_nothing_of_the_last(db: RemoteDatabase, text: str, parameters: list[str], probe: str
-                                                      ) -> None:
+def test_a_transaction_inherits_no_session_state(db: RemoteDatabase, text: str, parameters: list[str], probe: str
+                                                 ) -> None:
     for _ in range(3):
         with db.transaction() as txn:
             mark = txn.savepoint()
@@ -36,7 +36,7 @@ def test_the_next_transaction_has_nothing_of_the_last(db: RemoteDatabase, text: 
             txn.sql(probe)
 
 
-def test_each_has_its_own_snapshot_and_a_new_text_sends_no_known_one_to_a_thread(db: RemoteDatabase) -> None:
+def test_transactions_see_fresh_snapshots_and_known_statements_stay_on_the_fast_path(db: RemoteDatabase) -> None:
     def names() -> list[object]:
         with db.transaction() as txn:
             txn.sql(f"SELECT {len(seen)}")

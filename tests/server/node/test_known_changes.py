@@ -101,7 +101,7 @@ def test_transactions_that_hold_what_they_read_keep_nobody_waiting_but_each_othe
     assert db.sql("SELECT n FROM item WHERE id = ?", [0]).scalar() == 10 * CLIENTS
 
 
-def test_keys_are_written_by_many(server: NodeServer, db: Any, shared: list[int]) -> None:
+def test_concurrent_puts_and_deletes_are_batched_and_all_stored(server: NodeServer, db: Any, shared: list[int]) -> None:
     def work(me: int) -> None:
         for number in range(20):
             db.kv.put(b"%d" % me, b"%d" % number)
@@ -134,7 +134,7 @@ def test_errors_and_empty_changes_leave_the_rows_right(db: Any, shared: list[int
     assert db.sql("SELECT count(*) FROM item").scalar() == 4
 
 
-def test_settings_of_the_session_count(db: Any) -> None:
+def test_cached_changes_obey_transactions_read_only_and_search_path(db: Any) -> None:
     insert = "INSERT INTO item VALUES (?, ?)"
     for number in range(1, 4):
         db.sql(insert, [number, 1])
@@ -180,7 +180,7 @@ def test_a_reader_may_not_run_a_known_change(server: NodeServer, db: Any, monkey
                 reader.sql("INSERT INTO item VALUES (?, ?)", [1, 1])
 
 
-def test_nobody_is_told_of_a_commit_that_may_be_lost(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_wait_for_the_sync_is_raised_to_the_client(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     insert = "INSERT INTO item VALUES (?, ?)"
     for number in range(1, 4):
         db.sql(insert, [number, 1])
@@ -195,7 +195,7 @@ def test_nobody_is_told_of_a_commit_that_may_be_lost(db: Any, monkeypatch: pytes
         db.sql(insert, [4, 1])
 
 
-def test_reads_of_a_few_take_no_thread(server: NodeServer, db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_small_reads_take_no_thread(server: NodeServer, db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     """And those that take one have the same answers."""
     db.sql("INSERT INTO item SELECT i, i FROM generate_series(1, 500) AS i")
     db.collection("part").insert_many([{"_id": number, "n": number} for number in range(9)])
@@ -282,7 +282,7 @@ def test_transactions_that_read_take_no_thread(db: Any, monkeypatch: pytest.Monk
         assert calls == left
 
 
-def test_what_a_transaction_does_is_undone(db: Any) -> None:
+def test_a_failed_transaction_undoes_its_fast_and_threaded_writes(db: Any) -> None:
     """Whether threads or the loop's have done it."""
     for _ in range(3):
         with pytest.raises(UniqueViolation), db.transaction() as txn:

@@ -71,7 +71,7 @@ def test_any_call_that_gives_documents_can_be_exported(client: Client) -> None:
     assert file(client, "none/find", "text/csv") == b"\n"
 
 
-def test_errors_are_answers(client: Client) -> None:
+def test_a_failed_export_answers_with_a_json_error(client: Client) -> None:
     for accept, status in (("text/csv", 422), ("application/vnd.apache.arrow.stream", 406)):
         answer = client.post("/collections/many/find", json={"filter": {"a": {"$no": 1}}}, headers={"accept": accept})
         assert answer.status_code == status and "error" in answer.json()

@@ -25,7 +25,7 @@ def call(client: Client, path: str, status: int = 200, headers: dict[str, str] |
     return answer.json() if status == 200 else answer.json()["error"]
 
 
-def test_values_go_in_and_come_out(client: Client) -> None:
+def test_an_extended_json_document_is_read_back_unchanged(client: Client) -> None:
     document = {
         "_id": {"$oid": "5f0000000000000000000001"}, "when": {"$date": "2020-01-02T03:04:05Z"}, "n": 9007199254740993,
         "price": {"$numberDecimal": "1.10"}, "raw": {"$binary": {"base64": "AP8=", "subType": "00"}},
@@ -95,7 +95,7 @@ def test_a_body_that_is_no_object_is_refused(client: Client) -> None:
     ("/collections/thing/find", rb'{"filter": {"$\ud800": 1}}'), ("/sql", rb'{"sql": "SELECT \ud800"}'),
     ("/sql", rb'{"sql": "SELECT $1::integer", "parameters": ["\ud800"]}'),
     ("/graphql", rb'{"query": "{ \ud800 }"}'), ("/graphql", rb'{"query": "{ a }", "operationName": "\ud800"}')])
-def test_half_a_character_is_refused(client: Client, path: str, text: bytes) -> None:
+def test_a_lone_surrogate_gets_an_error_that_is_no_server_fault(client: Client, path: str, text: bytes) -> None:
     """JSON can have it, UTF-8 cannot, and the error quotes it."""
     answer = client.post(path, content=text, headers={"content-type": "application/json"})
     assert answer.json().get("error") or answer.json()["errors"]

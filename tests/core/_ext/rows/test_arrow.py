@@ -332,7 +332,7 @@ def test_batches_may_have_no_rows_or_no_columns(store: phantomdb.Database) -> No
     assert [len(batch) for batch in reader] == [2]
 
 
-def test_documents_are_as_stored(store: phantomdb.Database) -> None:
+def test_a_json_column_decodes_to_the_stored_document(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.JSON])
     value = {"a": [1, 2.5, None, True, "ä\n"], "b": {}}
     fill(store, codec, [(value,)])

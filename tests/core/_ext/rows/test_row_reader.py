@@ -60,7 +60,7 @@ def test_copied_constants_equal_those_of_their_modules() -> None:
 
 @settings(max_examples=25, deadline=None)
 @given(st.data())
-def test_any_row_comes_back(data: Any) -> None:
+def test_rows_of_any_types_are_read_as_the_general_path_reads_them(data: Any) -> None:
     kinds = data.draw(st.lists(st.sampled_from(sorted(VALUES.keys() - {Kind.ANY})), min_size=1, max_size=6))
     types = [Type(Kind(kind), 64 if kind in (Kind.INT, Kind.FLOAT) else 0,
                   element=BIGINT if kind == Kind.ARRAY else None) for kind in kinds]
@@ -103,7 +103,7 @@ def test_a_column_added_later_has_its_default(house: House) -> None:
     assert whole(house, after).get(None, (1,)) == [(1, "x", "later")]
 
 
-def test_own_writes_come_first(house: House) -> None:
+def test_reads_in_a_transaction_see_its_uncommitted_writes(house: House) -> None:
     table = items(house)
     with house.work() as made:
         layout, core = made.rows.layout(table), made.rows.transaction.core
@@ -199,7 +199,7 @@ def test_a_pair_joins_a_row_with_its_parent(house: House) -> None:
 
 # -------------------------------------------------------------------- which catalog
 
-def test_another_catalog_is_noticed(house: House) -> None:
+def test_reads_with_an_outdated_catalog_version_return_stale(house: House) -> None:
     table = items(house)
     with house.transaction() as rows:
         layout = rows.layout(table)

@@ -186,7 +186,7 @@ def test_wrong_rows_are_refused_and_write_nothing(house: House) -> None:
 
 # -------------------------------------------------------------------- updates
 
-def test_an_update_writes_what_has_changed(house: House) -> None:
+def test_an_update_writes_only_the_index_entries_that_change(house: House) -> None:
     table = house.table("t", {"id": INT, "a": INT, "b": INT, "c": TEXT}, key=["id"])
     house.index(table, 2, is_unique=True)
     house.index(table, 3)
@@ -222,7 +222,7 @@ def test_a_key_that_is_too_long_is_refused(house: House) -> None:
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
-def test_two_transactions_write_one_unique_key(house: House, isolation: Any) -> None:
+def test_the_second_of_two_transactions_that_insert_one_unique_key_conflicts(house: House, isolation: Any) -> None:
     table = numbers(house, is_unique=True)
     insert = inserter(house, table)
     for first, second in [((1, 1), (1, 2)), ((3, 3), (4, 3))]:
@@ -234,7 +234,7 @@ def test_two_transactions_write_one_unique_key(house: House, isolation: Any) -> 
     house.check(table)
 
 
-def test_a_transaction_begins_only_under_the_known_catalog(house: House) -> None:
+def test_begin_and_commit_are_refused_after_the_catalog_has_changed(house: House) -> None:
     table = numbers(house)
     store, version = house.database.store, version_of(house)
     fence = bytes((CATALOG_PREFIX,)) + fence_key(table)
@@ -256,7 +256,7 @@ def test_a_transaction_begins_only_under_the_known_catalog(house: House) -> None
     assert house.rows(table) == [(1, 1)]
 
 
-def test_errors_are_those_of_the_writer(house: House) -> None:
+def test_duplicate_primary_and_unique_keys_raise_unique_violation(house: House) -> None:
     table = numbers(house, is_unique=True)
     house.insert(table, (1, 1))
     for row in ((1, 2), (2, 1)):
@@ -294,7 +294,7 @@ def test_rows_in_any_order_equal_a_dictionary(house: House, seed: int) -> None:
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
-def test_only_a_key_that_is_written_refuses_rows_in_order(house: House, isolation: Any) -> None:
+def test_an_ordered_insert_conflicts_only_on_the_keys_that_it_writes(house: House, isolation: Any) -> None:
     table = numbers(house, is_unique=False)
     insert = inserter(house, table)
     house.insert(table, (5000, 0))

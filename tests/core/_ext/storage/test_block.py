@@ -66,7 +66,7 @@ def test_keys_and_values_over_the_limits_are_refused() -> None:
         block.encode_blocks([(b"k" * 131072, 1, 0, b"")])
 
 
-def test_a_long_key_stands_alone() -> None:
+def test_a_long_key_gets_a_block_of_its_own() -> None:
     long = b"m" * (LONG_KEY_BYTES + 1)
     blocks = block.encode_blocks([(b"a", 1, 0, b""), (long, 1, 0, b""), (long + b"x", 1, 0, b""), (b"z", 1, 0, b"")])
     assert [len(block.decode_block(data)) for data in blocks] == [1, 1, 1, 1]
@@ -102,7 +102,7 @@ def test_timestamps_take_the_bytes_they_need(spread: int) -> None:
     assert block.decode_block(data) == entries
 
 
-def test_damage_is_reported_or_harmless() -> None:
+def test_a_block_with_a_flipped_bit_raises_corruption_or_decodes_in_bounds() -> None:
     """No byte string may make the decoder read outside; only structure is checked here, content has a CRC."""
     entries = in_order([(b"pre" + bytes([i]), 300 * i, i % 3, b"v" * i) for i in range(20)])
     (data,) = block.encode_blocks(entries)

@@ -65,7 +65,7 @@ def test_frames_that_are_read_outlive_a_scan() -> None:
         cache.insert(number, block(number))
 
 
-def test_unread_frames_go_oldest_first() -> None:
+def test_the_oldest_unread_frame_is_evicted_first() -> None:
     cache = CacheProbe(3 * CHARGE, 10)
     for number in range(3):
         cache.insert(number, block(number))
@@ -94,7 +94,7 @@ def test_frame_over_the_whole_budget_is_not_kept(budget: int) -> None:
     assert cache.used == 0
 
 
-def test_charge_from_outside_evicts_and_gives_back() -> None:
+def test_an_outside_charge_evicts_frames_and_can_be_released() -> None:
     cache = CacheProbe(10 * CHARGE, 10)
     for number in range(10):
         cache.insert(number, block(number))

@@ -191,7 +191,7 @@ def test_mapped_file_is_written_through_the_mapping(place: Place) -> None:
 
 
 @given(data=st.data())
-def test_posix_and_memory_agree(data: st.DataObject, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_posix_and_memory_file_systems_act_alike(data: st.DataObject, tmp_path_factory: pytest.TempPathFactory) -> None:
     """One random program runs on both; what it can see must be the same all along."""
     places: list[Place] = [(PosixFileSystem(), str(tmp_path_factory.mktemp("agree"))),
                            (BridgedFileSystem(MemoryFileSystem()), "/base")]

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from phantomdb.core._ext.storage.guard import GuardProbe
 
 
-def test_free_at_once_without_readers() -> None:
+def test_poll_frees_a_deferred_item_when_there_are_no_readers() -> None:
     guard = GuardProbe()
     guard.defer(100)
     assert guard.freed == 0
@@ -49,7 +49,7 @@ def test_readers_that_keep_coming_do_not_stop_freeing() -> None:
     guard.leave(token)
 
 
-def test_both_sides_must_be_seen_empty() -> None:
+def test_an_item_waits_for_earlier_readers_across_a_parity_flip() -> None:
     """A reader that took its side before a flip is waited for though newcomers use the other side."""
     guard = GuardProbe()
     first = guard.enter()
@@ -70,7 +70,7 @@ def test_both_sides_must_be_seen_empty() -> None:
     assert guard.freed == 2
 
 
-def test_defer_polls_by_itself() -> None:
+def test_defer_frees_items_without_a_poll_once_many_or_large_ones_wait() -> None:
     guard = GuardProbe()
     for _ in range(1000):
         guard.defer()
@@ -132,7 +132,7 @@ def test_synchronize_waits_for_readers_inside_even_with_nothing_deferred() -> No
     guard.leave(later)
 
 
-def test_nothing_is_read_after_free() -> None:
+def test_concurrent_readers_never_see_a_freed_item() -> None:
     guard = GuardProbe()
     results: list[tuple[int, int]] = []
     readers = [threading.Thread(target=lambda: results.append(guard.hammer_read(400))) for _ in range(3)]

@@ -178,7 +178,7 @@ class Life:
 
 
 @pytest.mark.parametrize("seed", range(80))
-def test_a_crash_leaves_one_history(seed: int) -> None:
+def test_a_crash_during_cuts_and_appends_recovers_one_of_the_written_histories(seed: int) -> None:
     choose = random.Random(seed)
     life = Life(MemoryFileSystem(), [[]], 0, choose)
     next_ts = 0

@@ -152,7 +152,7 @@ def test_keys_of_64_kib_are_stored_and_ordered() -> None:
 
 
 @pytest.mark.parametrize("capacity", [4096, 300_000])
-def test_a_full_arena_refuses_and_stays_whole(capacity: int) -> None:
+def test_an_insert_into_a_full_arena_is_refused_and_changes_nothing(capacity: int) -> None:
     memtable, model = MemtableHandle(capacity), Model()
     with pytest.raises(LimitExceeded):
         for i in range(capacity):
@@ -168,7 +168,7 @@ def test_a_full_arena_refuses_and_stays_whole(capacity: int) -> None:
     assert memtable.scan() == model.rows()
 
 
-def test_a_full_arena_ends_where_it_should() -> None:
+def test_a_full_arena_never_exceeds_its_capacity() -> None:
     for capacity in range(4096, 4096 + 256, 8):
         memtable = MemtableHandle(capacity)
         with pytest.raises(LimitExceeded):
@@ -210,7 +210,7 @@ def test_tombstones_are_kept_in_order() -> None:
     assert memtable.entry_count == 0
 
 
-def test_probe_tells_a_wrong_value() -> None:
+def test_probe_raises_corruption_for_a_wrong_value() -> None:
     memtable = MemtableHandle(MIB)
     fill(memtable, 0, 10)
     row = memtable.scan()[3]
@@ -264,7 +264,7 @@ def test_readers_see_right_values_beside_a_writer(first: int) -> None:
     assert walk(memtable) == memtable.entry_count == total
 
 
-def test_a_seek_beside_a_writer_does_not_fall_short() -> None:
+def test_a_seek_finds_its_key_during_concurrent_inserts() -> None:
     """Each entry written takes its place right before the one that the reader is busy comparing."""
     memtable, target = MemtableHandle(64 * MIB), 2**40
     fill(memtable, target, 1, shuffled=False, padding=4096)
@@ -287,7 +287,7 @@ def test_inserts_keep_a_restored_order() -> None:
         assert [row[0] for row in memtable.scan()] == sorted(b"%02d" % (i + 10) for i in [late, *range(0, 60, 2)])
 
 
-def test_a_cursor_keeps_the_arena() -> None:
+def test_a_cursor_stays_valid_after_its_memtable_is_deleted() -> None:
     memtable, model = build([(b"a", 1, PUT, b"x" * 100), (b"b", 1, PUT, b"y" * 100)], MIB)
     cursor = MemtableCursor(memtable)
     del memtable

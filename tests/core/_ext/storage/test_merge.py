@@ -145,7 +145,7 @@ def test_each_direction_visits_everything_once() -> None:
     assert backward == expected[::-1]
 
 
-def test_turning_does_not_seek() -> None:
+def test_changing_direction_takes_few_cursor_moves() -> None:
     sources = [[(b"%04d" % i, 1, PUT, b"") for i in range(j, 1000, 5)] for j in range(5)]
     probe = CursorProbe(sources)
     probe.seek(b"0500")
@@ -180,8 +180,8 @@ def test_failures_end_the_merge_and_a_seek_revives_it(sources: list[list[Row]], 
 @settings(max_examples=250, deadline=None)
 @given(source_lists(), st.integers(0, 13), st.lists(st.tuples(keys, keys, timestamps), max_size=4),
        st.none() | keys, st.none() | keys)
-def test_reader_sees_what_the_definition_says(sources: list[list[Row]], snapshot: int, tombstones: list[Tombstone],
-                                              start: bytes | None, stop: bytes | None) -> None:
+def test_a_reader_returns_exactly_the_visible_rows(sources: list[list[Row]], snapshot: int, tombstones: list[Tombstone],
+                                                   start: bytes | None, stop: bytes | None) -> None:
     expected = [row for row in visible(merged(sources), snapshot, tombstones)
                 if (start is None or row[0] >= start) and (stop is None or row[0] < stop)]
     rows, _ = read_rows(sources, snapshot, tombstones=tombstones, start=start, stop=stop)
@@ -204,7 +204,7 @@ def test_keys_with_many_versions_are_read_right(newer: int, older: int, reverse:
 
 @pytest.mark.parametrize("reverse", [False, True])
 @pytest.mark.parametrize(("newer", "older"), [(10_000, 0), (0, 10_000), (10_000, 20), (20, 10_000), (3, 10_000)])
-def test_hot_key_costs_a_few_seeks(newer: int, older: int, reverse: bool) -> None:
+def test_a_key_with_many_versions_is_skipped_in_few_moves(newer: int, older: int, reverse: bool) -> None:
     rows = [(b"hot", ts, PUT, b"%d" % ts) for ts in range(newer + older, 0, -1)]
     seen, moves = read_rows([[(b"cold", 1, PUT, b"x")], rows, [(b"next", 1, PUT, b"y")]], older, reverse=reverse)
     assert [row[1] for row in seen if row[0] == b"hot"] == ([older] if older else [])

@@ -90,7 +90,7 @@ def test_limit_of_bytes_counts_keys_and_ranges() -> None:
     assert [key for key, _, _ in read_set.keys_read()] == [b"k" * 500]
 
 
-def test_many_small_things_reach_the_limit() -> None:
+def test_many_small_keys_or_ranges_are_refused_at_the_byte_limit() -> None:
     read_set, count = ReadSetProbe(limit_bytes=10_000), 0
     while count < 1000 and not refused(partial(read_set.add_key, b"%03d" % count)):
         count += 1

@@ -101,7 +101,7 @@ def test_payload_is_what_the_log_takes() -> None:
 
 
 @pytest.mark.parametrize("others", [0, 50])     # by a walk, by the index
-def test_the_latest_write_counts(others: int) -> None:
+def test_get_returns_the_latest_write_of_a_key(others: int) -> None:
     write_set = WriteSetProbe()
     for i in range(others):
         write_set.put(b"other %d" % i, b"")
@@ -124,7 +124,7 @@ def test_the_latest_write_counts(others: int) -> None:
     assert write_set.get(b"kk") == (DELETE, others + 6, b"")
 
 
-def test_no_index_before_it_is_needed() -> None:
+def test_the_index_is_built_only_for_a_scan_or_a_get_among_many_writes() -> None:
     write_set = WriteSetProbe()
     for i in range(WALKED):
         write_set.put(b"%d" % i, b"v")
@@ -145,14 +145,14 @@ KEYS = st.lists(st.sampled_from([0, 1, 255]), max_size=7).map(bytes)
 
 
 @given(keys=st.lists(KEYS, max_size=12), start=KEYS, stop=KEYS)
-def test_no_key_of_a_range_is_missed(keys: list[bytes], start: bytes, stop: bytes) -> None:
+def test_may_have_is_true_for_any_range_with_a_written_key(keys: list[bytes], start: bytes, stop: bytes) -> None:
     write_set = WriteSetProbe()
     for key in keys:
         write_set.put(key, b"")
     assert write_set.may_have(start, stop) or not any(start <= key < stop for key in keys)
 
 
-def test_other_tables_are_known_to_be_untouched() -> None:
+def test_may_have_is_false_for_the_ranges_of_unwritten_tables() -> None:
     write_set = WriteSetProbe()
     assert not write_set.may_have(b"", b"\xff")
     for i in range(100):
@@ -271,7 +271,7 @@ def test_rollbacks_in_a_long_payload_keep_the_earlier_writes() -> None:
         assert write_set.payload() == b"".join(encoded(PUT, b"%04d" % n, b"v" * 100) for n in range(i))
 
 
-def test_the_limit_is_named_and_exact() -> None:
+def test_a_write_over_the_byte_limit_is_refused_and_changes_nothing() -> None:
     size = len(encoded(PUT, b"key", b"value")) + OPERATION_BYTES
     write_set = WriteSetProbe(limit_bytes=3 * size)
     for _ in range(3):

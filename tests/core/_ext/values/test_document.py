@@ -138,7 +138,7 @@ def test_unsupported_values_are_a_type_error(value: Any) -> None:
         document.encode(value)
 
 
-def test_damaged_documents_never_crash() -> None:
+def test_a_damaged_document_decodes_or_raises_corruption() -> None:
     data = document.encode([EXAMPLE, b"x", datetime.date(2024, 1, 1), datetime.datetime(2024, 1, 1), UUID(int=5),
                             Interval(1, 2, 3), "ä", True, Decimal(10) ** 30])
     damaged = [data[:size] for size in range(len(data))]

@@ -58,8 +58,8 @@ def test_decode_gives_equal_values(made: tuple[list[Column], list[tuple[Any, ...
 
 
 @given(rows(2), st.integers(0, 4))
-def test_a_prefix_begins_just_the_keys_that_begin_so(made: tuple[list[Column], list[tuple[Any, ...]]],
-                                                     count: int) -> None:
+def test_a_key_starts_with_a_prefix_only_if_those_columns_are_equal(made: tuple[list[Column], list[tuple[Any, ...]]],
+                                                                    count: int) -> None:
     columns, (a, b) = made
     count = min(count, len(columns))
     codec = KeyCodec(columns)
@@ -147,7 +147,7 @@ def test_wrong_arguments_are_refused() -> None:
         codec.decode(codec.encode((1,), 1))
 
 
-def test_damaged_keys_never_crash() -> None:
+def test_a_damaged_key_decodes_or_raises_an_error() -> None:
     random_ = random.Random(5)
     columns = [(kind, is_descending, False) for kind in KINDS for is_descending in (False, True)]
     codec = KeyCodec(columns)

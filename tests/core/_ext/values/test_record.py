@@ -119,7 +119,7 @@ def test_values_out_of_range_are_refused(kind: Kind, value: Any) -> None:
         RecordCodec([kind]).encode((value,))
 
 
-def test_json_null_is_a_value() -> None:
+def test_json_null_is_stored_distinct_from_sql_null() -> None:
     codec = RecordCodec([Kind.JSON, Kind.JSON])
     assert codec.decode(codec.encode((JSON_NULL, None))) == (JSON_NULL, None)
 
@@ -139,7 +139,7 @@ def test_wrong_arguments_are_refused() -> None:
             RecordCodec([kind])
 
 
-def test_damaged_records_never_crash() -> None:
+def test_a_damaged_record_decodes_or_raises_corruption() -> None:
     codec = RecordCodec(KINDS)
     data = codec.encode(EVERY_KIND)
     damaged = [data[:size] for size in range(len(data))]

@@ -83,8 +83,8 @@ def test_copies_that_do_not_pay_off_are_made_ever_more_rarely(db: phantomdb.Data
 @pytest.mark.parametrize("key", ["i", "i * 1000000000000", "'key ' || i", "repeat('k', 20) || i", "md5(i::text)::uuid",
                                  "i / 4.0", None])
 @pytest.mark.parametrize("count", [1, 40])
-def test_a_copy_is_brought_forward(db: phantomdb.Database, key: str | None, count: int, monkeypatch: pytest.MonkeyPatch
-                                   ) -> None:
+def test_a_copy_follows_changes(db: phantomdb.Database, key: str | None, count: int, monkeypatch: pytest.MonkeyPatch
+                                ) -> None:
     monkeypatch.setattr("phantomdb.core.query.copies.writes.LISTED_KEYS", 20)
     db.sql(f"CREATE TABLE k AS SELECT {key or 'i'} AS id, i, 1 AS a FROM generate_series(1, 100) AS g(i)")
     if key is not None:
@@ -170,7 +170,7 @@ def test_a_condition_does_not_fail_for_a_row_that_is_gone(db: phantomdb.Database
     assert by_copy(db, f"{SUM} WHERE {condition}", sql) == TOTAL
 
 
-def test_a_running_reader_keeps_its_moment(db: phantomdb.Database) -> None:
+def test_a_running_reader_keeps_its_snapshot_while_the_copy_is_updated(db: phantomdb.Database) -> None:
     """The first reader keeps the copy from moving; the later ones let it move."""
     copy = db.queries.copies.all()[0]
     text = "SELECT a FROM t, generate_series(1, 300) AS g(i)"
@@ -184,7 +184,7 @@ def test_a_running_reader_keeps_its_moment(db: phantomdb.Database) -> None:
     assert made(db) == 1 and not copy.readers
 
 
-def test_a_read_of_a_copy_counts_for_the_commit(db: phantomdb.Database) -> None:
+def test_a_read_of_a_copy_is_validated_at_commit(db: phantomdb.Database) -> None:
     sql = session_of(db)
     sql.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
     assert by_copy(db, sql=sql) == TOTAL
@@ -209,7 +209,7 @@ def test_earlier_moments_use_key_index_or_copy(db: phantomdb.Database) -> None:
 
 
 @pytest.mark.parametrize("has_own_writes", [False, True])
-def test_row_security_holds(db: phantomdb.Database, has_own_writes: bool) -> None:
+def test_a_scan_of_a_copy_obeys_row_security(db: phantomdb.Database, has_own_writes: bool) -> None:
     """A condition of the user that failed for a hidden row would tell its value."""
     db.sql("INSERT INTO t VALUES (0, 0, 'secret'); CREATE ROLE member; GRANT ALL ON t TO member;"
            "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON t USING (id % 10000 > 0)")
@@ -256,7 +256,7 @@ def test_an_aggregate_computes_its_argument_once(db: phantomdb.Database, aggrega
 
 @pytest.mark.parametrize("value", ["id", "2147483647 - id", "(id * 0.01)::numeric(15,2)", "id::bigint * id", "a",
                                    "(id / 7.0)::numeric(9,6)"])
-def test_variances_of_exact_numbers(db: phantomdb.Database, value: str) -> None:
+def test_variance_and_stddev_from_a_copy_equal_the_row_executors(db: phantomdb.Database, value: str) -> None:
     calls = [f"{name}(v)" for name in ("stddev", "stddev_pop", "variance", "var_pop")] + [
         "stddev(DISTINCT v)", "variance(v) FILTER (WHERE id < 3)", "stddev(v) FILTER (WHERE id < 0)"]
     text = f"SELECT {', '.join(f'round({call}, 9)' for call in calls)} FROM (SELECT id, {value} AS v FROM t) AS s"
@@ -300,7 +300,7 @@ def test_a_rolled_back_column_leaves_nothing_in_the_copy(db: phantomdb.Database)
     assert by_copy(db, "SELECT sum(b) FROM t") == [(7 * ROWS,)]
 
 
-def test_fields_of_documents_are_columns(db: phantomdb.Database) -> None:
+def test_a_pipeline_reads_fields_from_a_copy_that_follows_updates(db: phantomdb.Database) -> None:
     people = db.collection("people")
     people.insert_many([{"city": f"c{number % 3}", "age": 1} for number in range(30_000)])
 
@@ -316,7 +316,7 @@ def test_fields_of_documents_are_columns(db: phantomdb.Database) -> None:
 
 # -------------------------------------------------------------------- upkeep
 
-def test_the_feed_is_closed_when_nobody_asks(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unused_copy_closes_its_feed(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(keeper, "UNUSED_CHANGES", -ROWS // 2)
     db.sql("UPDATE t SET a = 2 WHERE id = 1")
     tend(db)
@@ -327,7 +327,7 @@ def test_the_feed_is_closed_when_nobody_asks(db: phantomdb.Database, monkeypatch
 
 
 @pytest.mark.usefixtures("eager")
-def test_a_copy_outlasts_the_window_while_its_table_rests(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_copy_of_an_unchanged_table_survives_compaction(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(keeper, "UNUSED_CHANGES", -ROWS)
     with phantomdb.open(tmp_path / "db", durability="none", retention_s=0.0) as db:
         fill(db)

@@ -29,7 +29,7 @@ def folder(db: phantomdb.Database, tmp_path: Path) -> Path:
     return tmp_path / "db"
 
 
-def test_the_next_program_finds_the_copy(db: phantomdb.Database, tmp_path: Path) -> None:
+def test_a_stored_copy_is_reused_after_reopening(db: phantomdb.Database, tmp_path: Path) -> None:
     db.sql("UPDATE t SET a = 2 WHERE id = 1")
     db.close()
     for number in (1, 2, 3):
@@ -140,13 +140,13 @@ def test_a_copy_of_another_history_is_not_believed(folder: Path, tmp_path: Path)
         assert by_copy(db) == TOTAL
 
 
-def test_a_repair_ends_the_copies(folder: Path) -> None:
+def test_repair_removes_the_column_copies(folder: Path) -> None:
     repair(folder)
     with phantomdb.open(folder) as db:
         assert not db.stats()["column_copies"]
 
 
-def test_a_file_in_place_of_the_folder_costs_no_answer(folder: Path) -> None:
+def test_queries_succeed_when_a_file_replaces_the_folder_of_copies(folder: Path) -> None:
     shutil.rmtree(folder / "column-copies")
     (folder / "column-copies").write_text("")
     with phantomdb.open(folder) as db:
@@ -183,7 +183,7 @@ with phantomdb.open(sys.argv[1]) as db:
 """
 
 
-def test_a_write_that_fails_costs_no_answer(tmp_path: Path) -> None:
+def test_queries_succeed_when_writing_a_copy_fails(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db", durability="none") as db:
         fill(db, 20_000)
     run = subprocess.run([sys.executable, "-c", FULL, str(tmp_path / "db")], capture_output=True, text=True,

@@ -50,7 +50,7 @@ def test_a_change_takes_the_fewest_statements(db: phantomdb.Database, statements
     assert [(db.stats()["column_copies"][0]["rows"],)] == ask(db, "SELECT count(*) FROM t")
 
 
-def test_a_column_that_is_not_copied_changes_for_free(db: phantomdb.Database, statements: list[str]) -> None:
+def test_updating_an_uncopied_column_writes_nothing_to_the_copy(db: phantomdb.Database, statements: list[str]) -> None:
     db.sql("CREATE TABLE w AS SELECT id, nullif(id % 3, 0) AS a, repeat('x', 100) AS wide FROM t")
     by_copy(db, "SELECT sum(a) FROM w")
     db.sql("UPDATE w SET wide = 'short' WHERE id < 30")

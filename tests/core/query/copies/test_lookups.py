@@ -81,8 +81,8 @@ def test_the_values_are_renewed_after_many_changes(db: phantomdb.Database) -> No
     assert after.timestamp > before.timestamp
 
 
-def test_values_without_room_leave_the_lookup_to_the_copy(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
-                                                          ) -> None:
+def test_a_lookup_scans_the_copy_when_its_values_do_not_fit(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+                                                            ) -> None:
     monkeypatch.setattr(lookups, "EAGER_BYTES", 1000)
     assert by_copy(db, SEVEN, session_of(db, None)) == [(7,)]
 
@@ -97,7 +97,7 @@ def test_a_lookup_counts_as_a_read_of_all_rows(db: phantomdb.Database) -> None:
         sql.execute("COMMIT")
 
 
-def test_the_past_is_not_looked_up_in_the_present(db: phantomdb.Database) -> None:
+def test_an_as_of_lookup_finds_a_row_that_was_deleted_since(db: phantomdb.Database) -> None:
     with db.transaction() as transaction:
         moment = transaction.snapshot_timestamp
     db.sql("DELETE FROM t WHERE id = 7")
@@ -105,7 +105,7 @@ def test_the_past_is_not_looked_up_in_the_present(db: phantomdb.Database) -> Non
     assert ask(db, f"SELECT id FROM t AS OF SYSTEM TIME {moment} WHERE s = '7'", session_of(db, None)) == [(7,)]
 
 
-def test_row_security_holds(db: phantomdb.Database) -> None:
+def test_a_lookup_in_a_copy_obeys_row_security(db: phantomdb.Database) -> None:
     sql = session_of(db, None)
     sql.execute("CREATE ROLE clerk; GRANT SELECT ON t TO clerk; ALTER TABLE t ENABLE ROW LEVEL SECURITY;"
                 "CREATE POLICY even ON t USING (id % 2 = 0); SET ROLE clerk")

@@ -161,8 +161,8 @@ def test_a_fast_read_sees_the_writes_of_its_transaction(db: phantomdb.Database, 
 
 @pytest.mark.parametrize("read, parameters", [("SELECT b FROM pair WHERE a = ? AND b = ?", (1, "x")),
                                               ("SELECT count(*) FROM pair WHERE a = ?", (1,))])
-def test_a_definition_that_was_read_by_fences_the_transaction(db: phantomdb.Database, runs: list[bool], read: str,
-                                                              parameters: Any) -> None:
+def test_altering_a_table_conflicts_with_a_transaction_that_read_it(db: phantomdb.Database, runs: list[bool], read: str,
+                                                                    parameters: Any) -> None:
     write = "INSERT INTO heap VALUES (?, ?)"
     one, two = warmed(db, (read, parameters), (write, (1, "x")))
     two.execute("ROLLBACK")

@@ -375,7 +375,7 @@ def test_batches_take_the_fast_path(db: phantomdb.Database, runs: list[bool]) ->
 
 # -------------------------------------------------------------------- errors
 
-def test_errors_leave_nothing_behind(db: phantomdb.Database) -> None:
+def test_constraint_errors_of_fast_statements_change_no_row(db: phantomdb.Database) -> None:
     sql = opened(db)
     fill(sql)
     insert = "INSERT INTO item (id, code, price) VALUES (?, ?, ?)"
@@ -430,7 +430,7 @@ def test_read_only_sessions_refuse_fast_changes(db: phantomdb.Database) -> None:
 
 # -------------------------------------------------------------------- the catalog changes
 
-def test_a_change_of_the_table_is_noticed(db: phantomdb.Database, runs: list[bool]) -> None:
+def test_cached_statements_follow_ddl_of_another_session(db: phantomdb.Database, runs: list[bool]) -> None:
     sql, other = opened(db), opened(db)
     fill(sql)
     texts = {"SELECT * FROM item WHERE id = ?": (1,), "SELECT name FROM item WHERE grp = ?": (1,),
@@ -455,7 +455,7 @@ def test_a_change_of_the_table_is_noticed(db: phantomdb.Database, runs: list[boo
     assert runs == [True]
 
 
-def test_a_definition_inside_the_transaction_is_noticed(db: phantomdb.Database) -> None:
+def test_cached_statements_follow_ddl_of_their_own_transaction(db: phantomdb.Database) -> None:
     sql = opened(db)
     fill(sql)
     text = "SELECT * FROM pair WHERE a = ? AND b = ?"
@@ -474,7 +474,7 @@ def test_a_definition_inside_the_transaction_is_noticed(db: phantomdb.Database) 
 @pytest.mark.parametrize("text", [
     "SELECT * FROM pair", "INSERT INTO pair (a, b, c) VALUES (7, 'z', 1) RETURNING *",
     "INSERT INTO pair AS p (a, b, c) VALUES (7, 'z', 1) ON CONFLICT (a, b) DO UPDATE SET c = p.c + 1 RETURNING *"])
-def test_a_definition_between_binding_and_running_is_noticed(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
+def test_a_statement_follows_ddl_between_binding_and_running(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
                                                              text: str) -> None:
     sql, other = opened(db), opened(db)
     bind, changes = sql.bind, ["ALTER TABLE pair DROP COLUMN c", "ALTER TABLE pair ADD COLUMN c integer DEFAULT 5"]
@@ -507,7 +507,7 @@ def test_an_old_transaction_sees_its_catalog(db: phantomdb.Database) -> None:
     sql.execute("ROLLBACK")
 
 
-def test_a_search_path_has_statements_of_its_own(db: phantomdb.Database) -> None:
+def test_a_cached_statement_follows_the_search_path(db: phantomdb.Database) -> None:
     sql = opened(db)
     fill(sql)
     sql.execute("CREATE SCHEMA other; CREATE TABLE other.item (id integer PRIMARY KEY, name text); "
@@ -523,7 +523,7 @@ def test_a_search_path_has_statements_of_its_own(db: phantomdb.Database) -> None
 
 
 @pytest.mark.parametrize("column", ["id", "n"])
-def test_special_numerics_are_taken_as_the_usual_way_takes_them(db: phantomdb.Database, column: str) -> None:
+def test_nan_and_infinity_give_the_same_result_on_both_paths(db: phantomdb.Database, column: str) -> None:
     found = []
     for sql in (opened(db), UsualWay(db.session())):
         for value in ("1.5", "1.5", "NaN", "-NaN", "sNaN", "Infinity", "-Infinity"):

@@ -47,7 +47,7 @@ def test_a_query_that_shows_digits_takes_the_row_executor(large: phantomdb.Datab
     "count(*) FILTER (WHERE m / 3 > 1 AND n > 1)", "sum(m / 3000000000000000000)", "max(m::text)",
     "format('%s', round(max(n), 3))", "concat(round(max(n), 3), 'x')", "to_jsonb(round(max(n), 3))::text",
     "to_char(round(max(n), 3), '9.9999')", "jsonb_build_object('a', round(max(n), 3))::text"])
-def test_reports_keep_the_vector_executor(large: phantomdb.Database, value: str) -> None:
+def test_aggregates_of_numerics_stay_exact_on_the_vector_executor(large: phantomdb.Database, value: str) -> None:
     text = f"SELECT {value} FROM t"
     assert repr(large.sql(text).fetchall()) == repr(exact(large, text))
     assert executor_of(large, text) == "vector"
@@ -60,7 +60,7 @@ def test_reports_keep_the_vector_executor(large: phantomdb.Database, value: str)
     ("CREATE TABLE c (id int, x numeric); INSERT INTO c SELECT id FROM t; UPDATE c SET x = s.x FROM ({}) AS s "
      "WHERE s.id = c.id; DELETE FROM c WHERE x IS NULL")])
 @pytest.mark.parametrize("source", ["SELECT id, n AS x FROM t", "SELECT id % 2 AS id, avg(n) AS x FROM t GROUP BY 1"])
-def test_stored_numerics_have_their_own_digits(large: phantomdb.Database, change: str, source: str) -> None:
+def test_numerics_stored_from_a_query_keep_their_scale(large: phantomdb.Database, change: str, source: str) -> None:
     sql = session_of(large, None)
     sql.execute(f"BEGIN; {change.format(source)}")
     try:

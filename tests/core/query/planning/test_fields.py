@@ -74,7 +74,7 @@ def test_fields_are_compared_and_ordered_by_their_type(session: Session, executo
 
 @given(VALUES, st.sampled_from([ANY, JSON, BOOL, BIGINT, DOUBLE, NUMERIC, TEXT, TIMESTAMPTZ, UUID_TYPE]),
        st.sampled_from([EQUAL, EXACT, NUMBER]))
-def test_bytes_and_objects_read_the_same(session: Session, value: Any, type_: Type, reading: int) -> None:
+def test_stored_and_python_documents_give_equal_fields(session: Session, value: Any, type_: Type, reading: int) -> None:
     def result(function: Any) -> Any:
         try:
             return repr(function())

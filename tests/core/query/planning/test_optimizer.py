@@ -191,7 +191,7 @@ def test_read_fields_leaves_a_document_that_is_used_as_a_whole() -> None:
     assert read_fields(before) is before
 
 
-def test_each_rule_gains_from_those_before_it() -> None:
+def test_optimize_applies_each_rule_to_the_output_of_the_previous_one() -> None:
     either = condition("or", condition("=", AGE, ONE), condition("=", AGE, TWO))
     joined = Filter(Join(JoinKind.CROSS, scan(DOCUMENT, A), RIGHT), either)
     after: Any = optimize(query(Project(joined, (Item(P, plus(Y, NULL)),)), P)).plan

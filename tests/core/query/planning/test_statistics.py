@@ -48,7 +48,7 @@ def test_analyze_describes_each_column(database: phantomdb.Database) -> None:
     assert nothing.null_fraction == 1 and nothing.distinct_count == 0 and nothing.histogram == ()
 
 
-def test_common_values_stand_out(database: phantomdb.Database) -> None:
+def test_analyze_lists_common_values_and_keeps_them_out_of_the_histogram(database: phantomdb.Database) -> None:
     database.sql("INSERT INTO t SELECT i, CASE WHEN i <= 500 THEN 'much' ELSE 'n' || i END "
                  "FROM generate_series(1, 1000) AS g(i)")
     database.sql("ANALYZE")

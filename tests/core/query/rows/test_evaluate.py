@@ -82,7 +82,7 @@ def test_and_or_not_follow_three_valued_logic(count: int) -> None:
     assert [value(call("not", col(1, BOOL)), [item]) for item in TRUTHS] == [False, True, None]
 
 
-def test_only_what_must_be_is_evaluated() -> None:
+def test_and_or_coalesce_and_case_short_circuit() -> None:
     assert value(call("and", FALSE, BOOM)) is False
     assert value(call("and", col(1, BOOL), BOOM), [False]) is False
     assert value(call("or", col(1, BOOL), TRUE, BOOM), [None]) is True
@@ -190,7 +190,7 @@ def test_constants_are_computed_once(counted: Callable[..., list[Any]], volatili
     assert len(calls) == times
 
 
-def test_parameters_may_be_exchanged(counted: Callable[..., list[Any]]) -> None:
+def test_a_compiled_expression_uses_the_new_parameters_of_each_run(counted: Callable[..., list[Any]]) -> None:
     calls = counted("test_once", Volatility.IMMUTABLE)
     context = EvaluationContext([1, None])
     compiled = compile_expression(call("test_once", Parameter(INT, 0), type_=INT), {}, context)
@@ -268,7 +268,7 @@ def nested(depth: int) -> Expression:
     return found
 
 
-def test_nesting_has_a_limit() -> None:
+def test_nesting_beyond_the_limit_raises_statement_too_complex() -> None:
     assert value(nested(evaluate.MAX_NESTING), [True]) is True
     for depth in (evaluate.MAX_NESTING + 1, 100_000):
         with pytest.raises(StatementTooComplex):
@@ -304,7 +304,7 @@ NUMBERS.append((DOUBLE, [None, 0.0, -0.0, 1.5, -2.5, math.inf, -math.inf, math.n
 
 @pytest.mark.parametrize("name", ["+", "-", "*"])
 @pytest.mark.parametrize("type_, values", NUMBERS, ids=[str(type_) for type_, _ in NUMBERS])
-def test_arithmetic_is_that_of_the_function(name: str, type_: Type, values: list[Any]) -> None:
+def test_compiled_arithmetic_equals_the_python_function(name: str, type_: Type, values: list[Any]) -> None:
     function = registry.resolve(name, [type_, type_]).overload.python
     made = compile_expression(Call(type_, name, (Column(type_, 1), Column(type_, 2))), {1: 0, 2: 1},
                               EvaluationContext())

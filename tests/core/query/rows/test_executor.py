@@ -153,12 +153,12 @@ def test_joins_begin_with_the_fewest_rows(shop: SqlSession) -> None:
     assert "Hash Join (inner)" in shown
 
 
-def test_many_rows_are_for_the_vector_executor(shop: SqlSession) -> None:
+def test_a_large_join_takes_the_vector_executor_and_a_small_count_does_not(shop: SqlSession) -> None:
     assert "Executor: vector" in explained(shop, "SELECT a.id FROM orders a JOIN orders b ON a.state = b.state")
     assert "Executor: rows" in explained(shop, "SELECT count(*) FROM customer")
 
 
-def test_a_run_that_reads_too_much_gives_up(shop: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_row_executor_gives_up_a_run_that_reads_too_much(shop: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
     query = "SELECT id FROM orders WHERE customer_id >= ? AND state = 'done' ORDER BY id"
     monkeypatch.setattr(executor, "MOST_COST", 5000.0)
     monkeypatch.setattr(executor, "READ_FACTOR", 0.2)
@@ -184,7 +184,7 @@ def test_a_run_that_reads_too_much_gives_up(shop: SqlSession, monkeypatch: pytes
     assert any(found is not None for found in runs) and kept._passed == 1
 
 
-def test_plans_follow_the_tables(shop: SqlSession) -> None:
+def test_plans_change_with_table_size_and_indexes(shop: SqlSession) -> None:
     with phantomdb.open("/db2", file_system=MemoryFileSystem(), durability="none") as db:
         sql = SqlSession(db.session())
         sql.execute("CREATE TABLE t (a integer PRIMARY KEY, b integer)")
@@ -250,7 +250,7 @@ def test_the_size_of_a_large_table_is_estimated(monkeypatch: pytest.MonkeyPatch)
         sql.session.close()
 
 
-def test_a_program_is_kept_and_runs_side_by_side(shop: SqlSession) -> None:
+def test_a_row_plan_is_cached_and_gives_right_results_in_concurrent_threads(shop: SqlSession) -> None:
     query = ("SELECT c.name, count(*) FROM customer c JOIN orders o ON o.customer_id = c.id WHERE c.id = ? "
              "GROUP BY c.name")
     bound = shop.bind(shop._plans.statements(query)[0], (5,))
@@ -399,7 +399,7 @@ def test_large_offsets_stay_right_after_changes(seed: int) -> None:
         sql.session.close()
 
 
-def test_a_far_page_counts_as_read() -> None:
+def test_an_insert_among_the_rows_that_offset_skipped_causes_a_conflict() -> None:
     with phantomdb.open("/db7", file_system=MemoryFileSystem(), durability="none") as db:
         first, second = (SqlSession(db.session()) for _ in range(2))
         first.execute("CREATE TABLE t (id integer PRIMARY KEY)")

@@ -36,7 +36,7 @@ def sql() -> Iterator[SqlSession]:
 
 
 @pytest.mark.parametrize("query", QUERIES)
-def test_both_executors_agree(sql: SqlSession, query: str) -> None:
+def test_functions_give_the_same_rows_in_both_executors(sql: SqlSession, query: str) -> None:
     found = []
     for executor in ("row", "vector"):
         sql.execute(f"SET phantomdb.executor = {executor}")
@@ -46,7 +46,7 @@ def test_both_executors_agree(sql: SqlSession, query: str) -> None:
     assert "Executor: rows" in str(sql.execute("EXPLAIN " + query).fetchall())
 
 
-def test_a_long_series_is_for_the_vector_executor(sql: SqlSession) -> None:
+def test_a_long_series_takes_the_vector_executor(sql: SqlSession) -> None:
     query = "SELECT sum(x) FROM generate_series(1, 1000000) AS s (x)"
     assert "Executor: vector" in str(sql.execute("EXPLAIN " + query).fetchall())
     assert sql.execute(query).scalar() == 500_000_500_000

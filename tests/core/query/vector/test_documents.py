@@ -103,7 +103,7 @@ def shown(rows: list[Any]) -> list[str]:
     "SELECT j->>'a', j->'bc'->0, j ? 'a', jsonb_typeof(j) FROM doc",
     "SELECT x.id, y.id FROM doc x JOIN doc y ON x.j = y.j", "SELECT id FROM doc WHERE j IS DISTINCT FROM '1'::jsonb",
 ])
-def test_both_executors_agree(session: SqlSession, text: str) -> None:
+def test_queries_of_collections_give_the_same_rows_in_both_executors(session: SqlSession, text: str) -> None:
     assert shown(by(session, "vector", text)) == shown(by(session, "row", text))
     if "ORDER BY" in text:
         assert by(session, "vector", text) == by(session, "row", text)
@@ -116,11 +116,11 @@ def test_both_executors_agree(session: SqlSession, text: str) -> None:
     ("SELECT j, id, count(*) FROM doc GROUP BY GROUPING SETS ((j), (id), ())", 19),
     ("SELECT id FROM (SELECT id, row_number() OVER (PARTITION BY j ORDER BY id) AS n FROM doc) s WHERE n = 1", 8),
 ])
-def test_equal_documents_are_one(session: SqlSession, text: str, count: int) -> None:
+def test_distinct_and_set_operations_merge_equal_documents(session: SqlSession, text: str, count: int) -> None:
     assert len(by(session, "vector", text)) == count
 
 
-def test_what_is_not_supported_says_so(session: SqlSession) -> None:
+def test_distinct_json_agg_and_except_all_over_json_are_refused(session: SqlSession) -> None:
     for text in ("SELECT json_agg(DISTINCT j) FROM doc", "SELECT j FROM doc EXCEPT ALL SELECT j FROM doc"):
         with pytest.raises(FeatureNotSupported):
             by(session, "vector", text)

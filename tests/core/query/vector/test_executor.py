@@ -132,7 +132,7 @@ def test_arrow_has_the_users_names_and_our_types(executor: VectorExecutor, sourc
     assert empty.schema == table.schema and empty.num_rows == 0
 
 
-def test_scans_take_and_results_give_all_kinds(executor: VectorExecutor, source: MemorySource) -> None:
+def test_values_of_special_types_pass_through_a_scan_unchanged(executor: VectorExecutor, source: MemorySource) -> None:
     types, row = zip(*[
         (NUMERIC, Decimal("1.2345")), (INTERVAL, Interval(1, -2, 3)), (JSON, JSON_NULL), (JSON, {"a": [1]}),
         (TIMESTAMPTZ, datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC)), (array(INTERVAL), [Interval(5), None]),
@@ -173,7 +173,7 @@ def test_a_stream_that_duckdb_reads_twice_is_opened_twice(source: MemorySource) 
         assert pa.table(slot).num_rows == 3 and source.openings == reads
 
 
-def test_nothing_of_a_statement_is_left_for_the_next(executor: VectorExecutor, source: MemorySource) -> None:
+def test_a_reused_connection_keeps_no_data_of_earlier_scans(executor: VectorExecutor, source: MemorySource) -> None:
     for rows in (1, 30_000, 2, 40_000):
         scan = source.add(INT, TEXT, rows=[(number, "x") for number in range(rows)])
         assert len(run(executor, scan, source).fetchall()) == rows
@@ -210,7 +210,7 @@ def test_a_text_that_comes_again_is_prepared_and_reads_other_rows(executor: Vect
     assert executor.run(asked, (), source).fetchall() == [(0, 2)]
 
 
-def test_what_hangs_on_the_moment_is_not_kept(executor: VectorExecutor) -> None:
+def test_a_query_with_now_or_current_user_is_not_cached(executor: VectorExecutor) -> None:
     asked = query(project(series(2), call("now"), call("current_user")))
     for year in (2020, 2021):
         moment = datetime.datetime(year, 1, 2, tzinfo=datetime.UTC)
@@ -253,7 +253,7 @@ def test_streamed_results_are_independent(executor: VectorExecutor) -> None:
     assert run(executor, project(DUAL, 1)).fetchall() == [(1,)]
 
 
-def test_an_error_frees_its_session(executor: VectorExecutor, source: MemorySource) -> None:
+def test_a_failed_query_returns_its_connection_to_the_pool(executor: VectorExecutor, source: MemorySource) -> None:
     scan = source.add(INT, rows=[(number,) for number in range(5000)])
     for _ in range(3):
         with pytest.raises(DivisionByZero):
@@ -286,7 +286,7 @@ def test_a_closed_executor_refuses_queries(executor: VectorExecutor) -> None:
         run(executor, project(DUAL, 1))
 
 
-def test_the_moment_and_user_are_those_of_the_statement(executor: VectorExecutor) -> None:
+def test_now_and_current_user_come_from_the_statement_context(executor: VectorExecutor) -> None:
     moment = datetime.datetime(2020, 1, 2, 3, 4, 5, tzinfo=datetime.UTC)
     with context.use(context.StatementContext(now=moment, user="ann")):
         found = run(executor, project(series(2), call("now"), call("current_user"))).fetchall()
@@ -302,7 +302,7 @@ def test_a_timeout_stops_the_query_and_not_the_executor(executor: VectorExecutor
     assert run(executor, project(DUAL, 1), cancel=Cancellation(60)).fetchall() == [(1,)]
 
 
-def test_a_timeout_counts_for_a_streamed_result_too(executor: VectorExecutor, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_streamed_result_times_out_while_fetched(executor: VectorExecutor, monkeypatch: pytest.MonkeyPatch) -> None:
     result = run(executor, series(600_000), cancel=Cancellation(3600), is_streamed=True)
     assert len(executor._idle) == 0
     monkeypatch.setattr(sys.modules[Cancellation.__module__], "time",
@@ -334,7 +334,7 @@ def test_another_thread_cancels_a_query(executor: VectorExecutor) -> None:
 
 # -------------------------------------------------------------------- bounds
 
-def test_memory_is_bounded() -> None:
+def test_a_query_over_the_memory_limit_fails_and_the_executor_stays_usable() -> None:
     executor = plans.executor(memory_limit_bytes=32 << 20)
     try:
         wide = project(series(1_000_000), "x" * 100)
@@ -367,7 +367,7 @@ def test_large_work_spills_to_disk_and_cleans_up(tmp_path: Path) -> None:
 
 # -------------------------------------------------------------------- what DuckDB may not
 
-def test_the_text_reaches_nothing_outside(executor: VectorExecutor, tmp_path: Path) -> None:
+def test_duckdb_refuses_files_extensions_and_changes_of_settings(executor: VectorExecutor, tmp_path: Path) -> None:
     (tmp_path / "t.csv").write_text("a\n1\n")
     somewhere = pa.table({"a": [1]})
     connection = executor._take_connection()

@@ -58,7 +58,7 @@ def call(statement: StatementFunctions, name: str, types: Sequence[Type], argume
     return statement.call(registry.resolve(name, types), arguments)
 
 
-def test_own_forms_are_plain_text(statement: StatementFunctions) -> None:
+def test_native_operators_and_casts_print_as_plain_duckdb_sql(statement: StatementFunctions) -> None:
     assert call(statement, "+", (INT, INT), ["c1", "c2"]) == "(c1 + c2)"
     assert call(statement, "like", (TEXT, TEXT), ["c1", "'a%'"]) == "(c1 LIKE 'a%')"
     assert call(statement, "~", (TEXT, TEXT), ["c1", "'^abc'"]) == "starts_with(c1, 'abc')"
@@ -66,13 +66,13 @@ def test_own_forms_are_plain_text(statement: StatementFunctions) -> None:
     assert statement.cast("c1", INT, decimal(10), False) == "CAST(c1 AS DECIMAL(10,0))"
 
 
-def test_names_say_what_they_are(statement: StatementFunctions) -> None:
+def test_python_functions_and_casts_are_named_by_their_signature(statement: StatementFunctions) -> None:
     assert call(statement, "initcap", (TEXT,), ["c1"]) == '"initcap(text) -> text"(c1)'
     assert statement.cast("c1", TEXT, BOOL, True) == '"cast text to boolean"(c1)'
     assert statement.cast("c1", TEXT, varchar(3), False) == '"assign text to character varying(3)"(c1)'
 
 
-def test_duckdb_raises_our_errors(connection: Any, statement: StatementFunctions) -> None:
+def test_errors_in_duckdb_are_raised_as_our_error_classes(connection: Any, statement: StatementFunctions) -> None:
     with pytest.raises(InvalidTextRepresentation, match='^invalid input syntax for type integer: "1.5"$'):
         run(connection, statement.cast("'1.5'", TEXT, INT, True))
     with pytest.raises(StringTooLong):
@@ -106,7 +106,7 @@ def test_what_38_digits_do_not_hold_is_an_error(connection: Any, statement: Stat
     assert run(connection, statement.cast("2e-16::DOUBLE", DOUBLE, NUMERIC, True)) == Decimal("2e-16")
 
 
-def test_each_statement_has_its_context(connection: Any, functions: VectorFunctions) -> None:
+def test_concurrent_statements_keep_their_own_zone_and_user(connection: Any, functions: VectorFunctions) -> None:
     found: dict[str, Any] = {}
     start = threading.Barrier(2)
 
@@ -156,7 +156,7 @@ def test_an_argument_is_computed_once(connection: Any, statement: StatementFunct
     assert run(connection, f"{deep} FROM (SELECT 2e0 AS c)") == 2.0**13
 
 
-def test_a_user_text_is_no_mark(connection: Any, statement: StatementFunctions) -> None:
+def test_braces_in_a_literal_are_not_taken_for_placeholders(connection: Any, statement: StatementFunctions) -> None:
     text = "'{python} {0} {tail}'"
     assert run(connection, call(statement, "upper", (TEXT,), [text])) == "{PYTHON} {0} {TAIL}"
     assert run(connection, call(statement, "~", (TEXT, TEXT), [text, "'[{]tail[}]'"])) is True

@@ -121,7 +121,7 @@ SAMPLES: list[tuple[Type, Any]] = [
 
 
 @pytest.mark.parametrize("type_, given", SAMPLES)
-def test_values_come_back_as_they_went(run: Runner, type_: Type, given: Any) -> None:
+def test_literals_and_parameters_of_each_type_are_returned_unchanged(run: Runner, type_: Type, given: Any) -> None:
     for found in (run.one(p.Literal(type_, given)), run.one(p.Parameter(type_, 0), parameters=(given,))):
         assert found == given and type(found) is type(given)
         if isinstance(given, datetime.datetime):
@@ -129,7 +129,7 @@ def test_values_come_back_as_they_went(run: Runner, type_: Type, given: Any) -> 
 
 
 @pytest.mark.parametrize("type_", sorted({type_ for type_, _ in SAMPLES}, key=str))
-def test_null_has_its_type(run: Runner, type_: Type) -> None:
+def test_a_null_literal_or_parameter_of_each_type_gives_none(run: Runner, type_: Type) -> None:
     result = run.executor.run(query(project(DUAL, null(type_))), (), run.source)
     assert result.fetchall() == [(None,)]
     assert run.one(p.Parameter(type_, 0), parameters=(None,)) is None
@@ -140,7 +140,7 @@ def test_nan_passes_as_literal_and_parameter(run: Runner) -> None:
     assert math.isnan(run.one(p.Parameter(REAL, 0), parameters=(math.nan,)))
 
 
-def test_a_parameter_cannot_break_out(run: Runner) -> None:
+def test_quotes_in_a_parameter_or_literal_cannot_inject_sql(run: Runner) -> None:
     evil = "'); DROP TABLE scan_0; --"
     scan = run.source.add(TEXT, rows=[(evil,), ("x",)])
     assert run(p.Filter(scan, call("=", outputs(scan)[0], p.Parameter(TEXT, 0))), parameters=(evil,)) == [(evil,)]
@@ -155,7 +155,7 @@ def test_decimals_that_do_not_fit_are_refused(run: Runner, given: Decimal) -> No
 
 # -------------------------------------------------------------------- expressions
 
-def test_logic_has_three_values(run: Runner) -> None:
+def test_and_or_not_follow_three_valued_logic(run: Runner) -> None:
     n = null(BOOL)
     assert run.one(call("and", n, False)) is False
     assert run.one(call("or", n, True)) is True
@@ -167,7 +167,7 @@ def test_logic_has_three_values(run: Runner) -> None:
     assert found == [(N, True, False, False, True), (False, N, True, False, True), (N, N, N, True, False)]
 
 
-def test_case_protects_its_branches(run: Runner) -> None:
+def test_case_does_not_evaluate_branches_that_are_not_taken(run: Runner) -> None:
     scan, c = numbers(run, 0, 2)
     case = p.Case(INT, ((call("<>", c, 0), call("/", 10, c)),), null())
     assert run(project(scan, case)) == [(None,), (5,)]

@@ -94,7 +94,7 @@ def test_a_condition_that_raises_is_left_to_the_query(database: phantomdb.Databa
     assert by_vector(database, "SELECT count(*) FROM item WHERE id > 1 / ($1 - 1)", [2]) == [(ROWS - 2,)]
 
 
-def test_own_writes_are_in_parts_and_wholes(database: phantomdb.Database) -> None:
+def test_range_scans_and_full_scans_see_own_writes(database: phantomdb.Database) -> None:
     with database.transaction() as transaction:
         transaction.sql("DELETE FROM item WHERE id = 1500")
         transaction.sql("UPDATE item SET grp = -1 WHERE id = 1600")
@@ -245,7 +245,7 @@ def test_numerics_are_exact_or_left_to_the_row_executor(narrow: phantomdb.Databa
     assert narrow.sql(f"SELECT {expression} FROM n").fetchall() == [(Decimal(expected),)]
 
 
-def test_what_neither_has_room_for_is_an_error(narrow: phantomdb.Database) -> None:
+def test_a_numeric_too_wide_for_both_executors_raises(narrow: phantomdb.Database) -> None:
     narrow.sql("CREATE TABLE n (id int PRIMARY KEY, x numeric)")
     narrow.sql("INSERT INTO n VALUES (1, 1e-30), (2, 2.5)")
     with pytest.raises(NumericTooWide):

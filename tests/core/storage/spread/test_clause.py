@@ -64,7 +64,7 @@ def test_entries_lie_with_their_rows_unless_they_are_unique(db: phantomdb.Databa
             db.sql("INSERT INTO orders VALUES (?, 1000, 'c7')", [customer])
 
 
-def test_a_customer_lies_with_its_orders(db: phantomdb.Database, groups: LocalGroups) -> None:
+def test_tables_partitioned_by_equal_keys_share_their_groups(db: phantomdb.Database, groups: LocalGroups) -> None:
     db.sql(ORDERS + "; CREATE TABLE customer (id smallint PRIMARY KEY) PARTITION BY HASH (id)")
     db.sql(FILL + "; INSERT INTO customer SELECT generate_series(0, 49)")
     customers, orders = (keys_by_place(groups, table_of(db, name).id) for name in ("customer", "orders"))
@@ -96,7 +96,7 @@ def test_a_table_is_spread_and_gathered_within_transactions(db: phantomdb.Databa
         assert db.sql(f"SELECT * FROM orders AS OF SYSTEM TIME {moment} ORDER BY id").fetchall() == ROWS
 
 
-def test_a_rule_that_is_rolled_back_leaves_nothing(db: phantomdb.Database, groups: LocalGroups) -> None:
+def test_a_table_stays_spread_if_its_alteration_is_rolled_back(db: phantomdb.Database, groups: LocalGroups) -> None:
     db.sql(ORDERS)
     with db.transaction() as txn:
         with pytest.raises(ZeroDivisionError), txn.savepoint():
@@ -158,7 +158,7 @@ def test_cluster_spread_moves_the_declared_tables_while_they_are_written(plain: 
     assert counts(plain, groups, "other") == {ROOT: 1} and plain.sql(ALL).fetchall() == ROWS
 
 
-def test_a_load_goes_to_the_groups(db: phantomdb.Database, groups: LocalGroups) -> None:
+def test_loaded_rows_are_spread_over_the_groups(db: phantomdb.Database, groups: LocalGroups) -> None:
     db.sql("CREATE TABLE t (id int PRIMARY KEY) PARTITION BY HASH (id)")
     db.load("t", pa.table({"id": range(25_000)}))
     assert is_spread(counts(db, groups, "t"), 25_000)

@@ -64,9 +64,9 @@ def test_a_conflict_in_the_last_piece_leaves_nothing(db: phantomdb.Database, gro
 
 
 @CLAUSES
-def test_nobody_sees_it_half_finished_even_after_its_leader_is_gone(db: phantomdb.Database, groups: LocalGroups,
-                                                                    monkeypatch: pytest.MonkeyPatch, clause: str
-                                                                    ) -> None:
+def test_a_half_finished_commit_stays_atomic_after_a_leader_change(db: phantomdb.Database, groups: LocalGroups,
+                                                                   monkeypatch: pytest.MonkeyPatch, clause: str
+                                                                   ) -> None:
     fill(db, clause)
     db.sql("CREATE TABLE other (a int)")
     for _ in range(3):                                       # so that there is a column copy
@@ -102,7 +102,7 @@ def test_nobody_sees_it_half_finished_even_after_its_leader_is_gone(db: phantomd
     assert by_vector(db, SUM) == AFTER and db.verify()
 
 
-def test_so_many_keys_outside_of_tables_are_refused(db: phantomdb.Database, groups: LocalGroups) -> None:
+def test_an_oversized_write_of_raw_keys_is_refused_whole(db: phantomdb.Database, groups: LocalGroups) -> None:
     with pytest.raises(LimitExceeded, match="outside of tables"):
         db.kv.write({b"%d" % i: b"x" * 1000 for i in range(ROWS)})
     assert list(db.kv.scan()) == []

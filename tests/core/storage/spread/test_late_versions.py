@@ -196,7 +196,7 @@ def test_gaps_and_watermarks_hide_no_late_version(stack: ExitStack) -> None:
         assert group.read(moment) == group.expected(group.leader, moment)
 
 
-def test_a_read_closes_the_past(stack: ExitStack) -> None:
+def test_a_commit_after_a_read_is_stamped_later_than_that_read(stack: ExitStack) -> None:
     group = Group(stack)
     part, moment = group.part([put("a", "1")]), group.tick + ROOM + 100
     assert group.read(moment) == {}

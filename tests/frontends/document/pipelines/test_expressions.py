@@ -568,7 +568,7 @@ def test_arithmetic_equals_mongomock(expression: Any, a: int, b: float) -> None:
     assert run(expression, {"a": a, "b": b}) == pytest.approx(theirs)
 
 
-def test_code_is_a_text_for_strings() -> None:
+def test_to_upper_takes_bson_code_as_a_string() -> None:
     assert run({"$toUpper": "$c"}, {"c": Code("ab")}) == "AB"
 
 
@@ -587,7 +587,7 @@ def test_variables_are_read_when_run() -> None:
     {"$reduce": {"input": {"$range": [0, 60]}, "initialValue": "ab", "in": {"$concat": ["$$value", "$$value"]}}},
     {"$reduce": {"input": {"$range": [0, 60]}, "initialValue": "ab",
                  "in": {"$replaceAll": {"input": "$$value", "find": "a", "replacement": "aaa"}}}}])
-def test_a_list_or_text_that_is_made_has_a_limit(expression: Any) -> None:
+def test_expressions_that_build_huge_arrays_or_strings_are_refused(expression: Any) -> None:
     with pytest.raises(DocumentError) as caught:
         run(expression)
     assert caught.value.number == 146

@@ -82,7 +82,7 @@ def test_find_with_a_sort_and_a_limit_runs_as_a_plan(db: phantomdb.Database, mon
     assert [found is not None for found in ran] == [False, True]
 
 
-def test_an_expression_does_not_grow_without_end(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_exponential_expression_is_not_planned(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     """What is named twice in each of 40 steps would stand there 2 ** 40 times."""
     monkeypatch.setattr(plans, "LEAST_ROWS", 0)
     double: list[dict[str, Any]] = [{"$set": {"amount": {"$add": ["$amount", "$amount"]}}}] * 40
@@ -164,7 +164,7 @@ def test_nan_is_not_greater_than_a_number(db: phantomdb.Database, monkeypatch: p
         txn.rollback()
 
 
-def test_the_size_of_a_large_collection_is_known(db: phantomdb.Database) -> None:
+def test_the_row_estimate_of_a_large_collection_is_within_a_tenth(db: phantomdb.Database) -> None:
     """It decides whether a plan is made."""
     many = db.collection("many")
     many.insert_many([{"_id": number} for number in range(60_000)])

@@ -151,11 +151,11 @@ ROLLBACK"""}
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_answers_are_those_of_postgresql(both: Both, case: str) -> None:
+def test_statements_on_partitioned_tables_give_postgresqls_answers(both: Both, case: str) -> None:
     both.compare(both.database(script("partitions")), CASES[case] + WHERE)
 
 
-def test_every_way_in_needs_a_partition(tmp_path: Path) -> None:
+def test_copy_and_graphql_refuse_rows_that_fit_no_partition(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path, durability="none") as db:
         db.sql(script("partitions"))
     with phantomdb.open(tmp_path, durability="none") as db:
@@ -178,7 +178,7 @@ def test_every_way_in_needs_a_partition(tmp_path: Path) -> None:
     "CREATE TABLE x (a tsvector)", "CREATE TABLE x (a vector(3))", "CREATE TABLE x (a public.vector(3))",
     "SELECT to_tsvector('a')", "SELECT similarity('a', 'b')", "CREATE EXTENSION vector", "CREATE EXTENSION pg_trgm",
     "CREATE INDEX ON city USING hnsw (name)", "CREATE TEXT SEARCH CONFIGURATION c (COPY = english)"])
-def test_what_is_not_there_is_refused_by_name(text: str) -> None:
+def test_unsupported_operations_on_partitions_are_refused(text: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql(script("partitions"))
         with pytest.raises(FeatureNotSupported):

@@ -100,7 +100,7 @@ def test_a_refused_change_leaves_the_rows(sql: SqlSession, text: str, error: typ
     assert rows(sql, "SELECT * FROM parent ORDER BY id") == before
 
 
-def test_a_default_goes_along(sql: SqlSession) -> None:
+def test_alter_type_converts_the_default_or_is_refused(sql: SqlSession) -> None:
     sql.execute("ALTER TABLE parent ALTER twice SET DEFAULT 7")
     sql.execute("DROP VIEW twices")
     sql.execute("ALTER TABLE parent ALTER twice TYPE text")

@@ -21,7 +21,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield database
 
 
-def test_each_writer_checks_the_value_and_it_lasts(tmp_path: Path) -> None:
+def test_composite_values_are_checked_on_write_and_survive_reopening(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path) as db:
         db.sql(SETUP)
         for number in (2, 3):

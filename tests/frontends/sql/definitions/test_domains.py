@@ -15,7 +15,7 @@ from phantomdb.core.values import BOOL, INT
 from phantomdb.frontends.document.errors import ConstraintFailure
 
 
-def test_conditions_hold_for_whoever_writes() -> None:
+def test_domain_checks_apply_to_sql_copy_and_document_writes() -> None:
     files = MemoryFileSystem()
     with phantomdb.open("/x", file_system=files) as db:
         db.sql("CREATE DOMAIN email AS text CHECK (VALUE ~ '@'); CREATE TABLE person (id int PRIMARY KEY, mail email)")
@@ -36,7 +36,7 @@ def test_conditions_hold_for_whoever_writes() -> None:
         assert db.sql("SELECT count(*) FROM person").scalar() == 3
 
 
-def test_a_call_means_the_function_that_there_is() -> None:
+def test_a_cached_call_runs_the_replaced_function() -> None:
     with phantomdb.open("/x", file_system=MemoryFileSystem()) as db:
         db.sql("CREATE FUNCTION next(a int) RETURNS int LANGUAGE sql AS 'SELECT a + 1'")
         assert [db.sql("SELECT next(?)", [number]).scalar() for number in range(4)] == [1, 2, 3, 4]

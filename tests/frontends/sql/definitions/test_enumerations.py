@@ -87,7 +87,7 @@ def test_only_labels_are_taken() -> None:
         assert [found["now"] for found in db.collection("person").find({"id": 1})] == ["happy"]
 
 
-def test_graphql_has_their_order() -> None:
+def test_graphql_orders_and_compares_enums_by_label_order() -> None:
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
         db.sql(SETUP)
         found, cursor = [], None
@@ -105,7 +105,7 @@ def test_graphql_has_their_order() -> None:
             "person": [{"id": 3}, {"id": 1}]}
 
 
-def test_another_label_goes_where_it_is_said(sql: SqlSession) -> None:
+def test_add_value_puts_the_label_at_the_given_position(sql: SqlSession) -> None:
     sql.execute("CREATE VIEW fine AS SELECT name FROM person WHERE now >= 'ok' ORDER BY now DESC")
     sql.execute("ALTER TYPE mood ADD VALUE 'furious' BEFORE 'sad'; ALTER TYPE mood ADD VALUE 'merry' AFTER 'ok'; "
                 "ALTER TYPE mood ADD VALUE 'blissful'; ALTER TYPE mood ADD VALUE IF NOT EXISTS 'ok'")
@@ -122,7 +122,7 @@ def test_another_label_goes_where_it_is_said(sql: SqlSession) -> None:
             sql.execute(f"ALTER TYPE mood {text}")
 
 
-def test_a_label_gets_another_text(sql: SqlSession) -> None:
+def test_rename_value_updates_rows_defaults_and_views(sql: SqlSession) -> None:
     sql.execute("ALTER TABLE person ADD COLUMN before mood[] DEFAULT '{ok,sad}'; CREATE INDEX ON person (now)")
     sql.execute("CREATE VIEW fine AS SELECT name FROM person WHERE now = 'ok'")
     sql.execute("ALTER TYPE mood RENAME VALUE 'ok' TO 'all right'")

@@ -156,7 +156,7 @@ def test_wrong_columns_have_their_sqlstates(column: str, state: str) -> None:
     "create schema authorization x",
     "create schema x authorization y", "create database x template main",
     "alter database main rename to x", "create table t as execute x"])
-def test_what_is_not_supported_says_so(sql: Sql, text: str) -> None:
+def test_unsupported_ddl_is_refused_and_leaves_the_catalog_unchanged(sql: Sql, text: str) -> None:
     before = sql.catalog
     assert state_of(sql, text) == "0A000"
     assert sql.catalog is before
@@ -499,7 +499,7 @@ def test_a_recursive_view_is_a_recursive_query(sql: Sql) -> None:
     assert sql.view("again").query == sql.view("V").query
 
 
-def test_a_replaced_view_takes_those_over_it_along(sql: Sql) -> None:
+def test_replacing_a_view_updates_dependent_views_or_is_refused(sql: Sql) -> None:
     sql.run("create schema s; create view s.v as select a from item; create view s.w as select a + 1 as a from s.v; "
             "create or replace view s.v as select a * 100 as a, b from item")
     found = sql.names.find("w", "s")
@@ -572,7 +572,7 @@ def test_truncate_clears_the_tables_that_it_reaches(sql: Sql) -> None:
     assert state_of(sql, "truncate nix") == "42P01"
 
 
-def test_every_object_survives_as_a_value(sql: Sql) -> None:
+def test_catalog_objects_are_decoded_as_they_were_encoded(sql: Sql) -> None:
     """The objects are what the store can keep."""
     from phantomdb.core.catalog.codec import decode, encode
     sql.run("""create table t (a int generated always as identity, b int default 7 check (b between 1 and 9),
@@ -586,7 +586,7 @@ def test_every_object_survives_as_a_value(sql: Sql) -> None:
 
 # -------------------------------------------------------------------- with rows
 
-def test_the_steps_are_done() -> None:
+def test_ddl_fills_copies_truncates_and_checks_the_stored_rows() -> None:
     from tests.support.sql.database import sql_database
     with sql_database() as session:
         def values(query: str) -> list[tuple[object, ...]]:

@@ -67,7 +67,7 @@ def test_a_temporary_table_hides_a_table_of_its_name(db: phantomdb.Database) -> 
     assert rows(db, "SELECT name FROM item WHERE id = 1") == [("a",)]
 
 
-def test_other_sessions_have_their_own(db: phantomdb.Database) -> None:
+def test_a_temporary_table_is_invisible_to_other_sessions(db: phantomdb.Database) -> None:
     version = db.queries.tables.catalogs.as_of(0).version
     db.sql("CREATE TEMP TABLE t AS SELECT 1 AS a")
     other = db.session()
@@ -93,7 +93,7 @@ def test_temporary_tables_of_sessions_do_not_conflict(db: phantomdb.Database) ->
         assert sql.execute("SELECT min(id) FROM gathered").fetchall() == [(number + 1,)]
 
 
-def test_rollbacks_undo_them(db: phantomdb.Database) -> None:
+def test_rollback_undoes_create_and_drop_of_temporary_tables(db: phantomdb.Database) -> None:
     db.sql("BEGIN; CREATE TEMP TABLE t (a integer); ROLLBACK")
     with pytest.raises(e.UndefinedTable):
         db.sql("SELECT * FROM t")
@@ -104,7 +104,7 @@ def test_rollbacks_undo_them(db: phantomdb.Database) -> None:
     assert rows(db, "SELECT a FROM t") == [(1,)]
 
 
-def test_on_commit_keeps_empties_or_drops(db: phantomdb.Database) -> None:
+def test_on_commit_preserves_deletes_or_drops_a_temporary_table_as_declared(db: phantomdb.Database) -> None:
     db.sql("BEGIN; CREATE TEMP TABLE gone ON COMMIT DROP AS SELECT 1 AS a; "
            "CREATE TEMP TABLE emptied (a integer) ON COMMIT DELETE ROWS; INSERT INTO emptied VALUES (1); "
            "CREATE TEMP TABLE kept (a integer) ON COMMIT PRESERVE ROWS; INSERT INTO kept VALUES (1)")
@@ -119,7 +119,7 @@ def test_on_commit_keeps_empties_or_drops(db: phantomdb.Database) -> None:
         db.sql("CREATE TABLE t (a integer) ON COMMIT DROP")
 
 
-def test_the_query_has_parameters(db: phantomdb.Database) -> None:
+def test_create_temp_table_as_and_select_into_take_parameters(db: phantomdb.Database) -> None:
     assert db.sql("CREATE TEMP TABLE t AS SELECT id, ? AS day FROM item WHERE id > ?", ("mon", 1)).row_count == 1
     assert db.sql("SELECT id INTO TEMP u FROM item WHERE name = :name", {"name": "a"}).tag == "SELECT"
     assert (rows(db, "SELECT * FROM t"), rows(db, "SELECT * FROM u")) == ([(2, "mon")], [(1,)])
@@ -167,7 +167,7 @@ def test_temporary_tables_end_with_their_session(db: phantomdb.Database) -> None
     assert left(db) == 0
 
 
-def test_collections_and_graphql_are_the_same_for_all(db: phantomdb.Database) -> None:
+def test_temporary_tables_do_not_affect_collections_or_the_graphql_schema(db: phantomdb.Database) -> None:
     def schema() -> bytes:
         return db.graphql("{ __schema { types { name } } }").json
 
@@ -180,7 +180,7 @@ def test_collections_and_graphql_are_the_same_for_all(db: phantomdb.Database) ->
         assert schema() == known and b"ote" in known
 
 
-def test_plain_statements_follow_the_tables(db: phantomdb.Database) -> None:
+def test_cached_statements_follow_a_temporary_table_that_shadows_another(db: phantomdb.Database) -> None:
     def names() -> list[Any]:
         return [rows(db, "SELECT name FROM item WHERE id = ?", (1,)) for _ in range(3)][-1]
 
@@ -208,7 +208,7 @@ def test_discard_drops_temporary_tables(db: phantomdb.Database) -> None:
             db.sql("SELECT * FROM t")
 
 
-def test_a_crash_leaves_nothing(tmp_path: Path) -> None:
+def test_temporary_tables_left_by_a_crash_are_removed_after_reopening(tmp_path: Path) -> None:
     program = f"""
 import os, phantomdb
 db = phantomdb.open({str(tmp_path / "db")!r})

@@ -30,6 +30,6 @@ def test_a_loop_without_end_is_refused(sql: SqlSession) -> None:
 @pytest.mark.parametrize("statement", [
     "COMMIT", "ROLLBACK", "OPEN i FOR SELECT 1",
 ])
-def test_what_is_not_there_is_refused(sql: SqlSession, statement: str) -> None:
+def test_commit_rollback_and_cursors_in_a_do_block_are_refused(sql: SqlSession, statement: str) -> None:
     with pytest.raises(FeatureNotSupported):
         sql.execute(f"DO $$ DECLARE i int; BEGIN {statement}; END $$")

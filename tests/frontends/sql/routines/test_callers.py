@@ -121,7 +121,7 @@ def test_a_body_may_have_our_own_syntax(db: phantomdb.Database) -> None:
     ("() RETURNS void LANGUAGE sql AS 'SAVEPOINT a'", "SAVEPOINT"),
     ("() RETURNS void LANGUAGE plpgsql AS 'DECLARE t text; BEGIN GET DIAGNOSTICS t = PG_CONTEXT; END'", "PG_CONTEXT"),
     ("() RETURNS void LANGUAGE plpgsql AS 'DECLARE t tsvector; BEGIN END'", "tsvector")])
-def test_what_is_not_there_is_refused_by_name_at_create(db: phantomdb.Database, definition: str, named: str) -> None:
+def test_create_function_names_an_unsupported_feature(db: phantomdb.Database, definition: str, named: str) -> None:
     with pytest.raises(FeatureNotSupported, match=named):
         db.sql(f"CREATE FUNCTION f{definition}")
 

@@ -14,7 +14,7 @@ ACCOUNTS = "CREATE TABLE account (id int PRIMARY KEY, balance int); INSERT INTO 
     ("UPDATE account SET balance = 0 WHERE id = f.id", [(1, 10), (2, 0)]),
     ("DELETE FROM account WHERE balance IN (SELECT balance FROM account WHERE id = $1)", [(1, 10)]),
     ("INSERT INTO account VALUES (id + 1, id)", [(1, 10), (2, 30), (3, 2)])])
-def test_the_column_wins_in_language_sql(body: str, rows: list[tuple[int, int]]) -> None:
+def test_a_column_shadows_a_parameter_in_a_sql_function(body: str, rows: list[tuple[int, int]]) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql(f"{ACCOUNTS}; CREATE FUNCTION f(id int) RETURNS void LANGUAGE sql AS $$ {body} $$; SELECT f(2)")
         assert db.sql("SELECT * FROM account ORDER BY id").fetchall() == rows

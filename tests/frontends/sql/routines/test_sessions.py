@@ -79,7 +79,7 @@ def test_volatility_and_isolation_decide_which_commits_a_function_sees(session: 
 
 
 @pytest.mark.parametrize("level", LEVELS)
-def test_advisory_locks_are_the_callers(session: Callable[[], SqlSession], level: str) -> None:
+def test_an_advisory_lock_taken_in_a_function_ends_at_commit(session: Callable[[], SqlSession], level: str) -> None:
     first, second = session(), session()
     first.execute("CREATE FUNCTION take() RETURNS void LANGUAGE plpgsql "
                   "AS 'BEGIN PERFORM pg_advisory_xact_lock(7); END'")
@@ -103,7 +103,7 @@ def test_a_function_has_no_more_rights_than_its_caller(session: Callable[..., Sq
     assert reader.execute("SELECT count(*) FROM t").scalar() == 1
 
 
-def test_the_timeout_is_that_of_the_whole_statement(session: Callable[[], SqlSession]) -> None:
+def test_statement_timeout_covers_a_whole_do_block_and_cannot_be_caught(session: Callable[[], SqlSession]) -> None:
     sql = session()
     sql.execute("SET statement_timeout = 20")
     with pytest.raises(StatementTimeout):

@@ -166,7 +166,7 @@ def test_what_is_too_large_is_refused(shared: Target, name: str) -> None:
     assert isinstance(shared.try_out(text), kind or PhantomError)
 
 
-def test_a_large_text_is_none_too_large(shared: Target) -> None:
+def test_megabyte_strings_and_1600_columns_are_accepted(shared: Target) -> None:
     size = 3_000_000
     assert shared.sql.execute(f"SELECT length('{'x' * size}')").scalar() == size
     assert shared.sql.execute("SELECT length(?)", ["\u00e9" * size]).scalar() == size
@@ -174,7 +174,7 @@ def test_a_large_text_is_none_too_large(shared: Target) -> None:
     assert row == tuple(range(1600))
 
 
-def test_like_does_not_try_all_ways(shared: Target) -> None:
+def test_like_with_many_wildcards_does_not_backtrack_exponentially(shared: Target) -> None:
     text = f"SELECT repeat('a', 5000) LIKE '{'%a' * 50}b'"
     assert shared.sql.execute(text).scalar() is False
 

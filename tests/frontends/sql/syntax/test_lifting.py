@@ -53,14 +53,14 @@ def test_rows_come_as_they_were_written(sql: SqlSession) -> None:
     ("SELECT id FROM item WHERE day = '2024-01-{0:02}' AND id < 28", lambda i: [(i - 1,)]),
     ("SELECT id FROM item WHERE id = (SELECT max(id) FROM item WHERE id <= {0})", lambda i: [(i,)]),
 ])
-def test_each_value_has_its_answer(sql: SqlSession, text: str, answer: object) -> None:
+def test_texts_that_differ_in_literals_give_their_own_rows(sql: SqlSession, text: str, answer: object) -> None:
     assert callable(answer)
     for value in (2, 3, 5, 11, 4, 2):
         assert sql.execute(text.format(value)).fetchall() == answer(value)
         assert sql.run_with(text.format(value), [], lambda rows: rows.fetchmany(300)) == answer(value)
 
 
-def test_requests_share_plans(sql: SqlSession) -> None:
+def test_texts_that_differ_in_literals_share_a_plan(sql: SqlSession) -> None:
     """What HTTP runs."""
     def run(value: int) -> list[tuple[object, ...]]:
         return sql.run_with(f"SELECT id FROM item WHERE id = {value} AND n < 9", (), lambda rows: rows.fetchmany(9))

@@ -37,7 +37,7 @@ def test_a_sum_of_thousands_of_terms_is_computed(sql: SqlSession) -> None:
     assert sql.execute(f"SELECT {' + '.join(['c2'] * 5000)} FROM t").scalar() == 10_000
 
 
-def test_a_short_sum_stays_as_it_is() -> None:
+def test_a_short_sum_is_not_regrouped() -> None:
     assert long_sums.grouped("SELECT " + " + ".join(["x"] * 200)) is None
     assert long_sums.grouped("SELECT " + ", ".join(["x + 1"] * 300)) is None
 
