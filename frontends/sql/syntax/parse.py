@@ -30,7 +30,7 @@ from phantomdb.plugin.errors import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.plugin.text import call_on_stack, sql_text
+from phantomdb.plugin.text import call_on_stack, may_call_here, sql_text
 
 Node = dict[str, Any]
 
@@ -51,7 +51,7 @@ _WITHOUT_MARKS = {"", "SELECT", "WITH", "VALUES", "DECLARE", "EXECUTE", "CALL", 
 def parsed(parser: Callable[[str], list[Node]], text: str) -> list[Node]:
     """Calls a function of pgparse so that no text overflows the stack. Raises its errors, and StatementTooComplex."""
     try:
-        if len(text) <= _SHORT_CHARACTERS:
+        if len(text) <= _SHORT_CHARACTERS and may_call_here():
             return parser(text)
         return call_on_stack(_STACK_BYTES + _STACK_BYTES_PER_CHARACTER * len(text), parser, text)
     except RecursionError:
