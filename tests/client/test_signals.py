@@ -1,6 +1,7 @@
 """Signals that come while a client waits for an answer: their handlers raise what they like, and may make calls."""
 from __future__ import annotations
 
+import gc
 import signal
 import socket
 import threading
@@ -70,9 +71,11 @@ def signalled(db: Any, handler: Callable[[], None]) -> Iterator[None]:
 
     sender = threading.Thread(target=send)
     sender.start()
+    gc.disable()                         # see the head: its callbacks would drop what the handler raises
     try:
         yield
     finally:
+        gc.enable()
         has_ended.set()
         sender.join()
         signal.signal(signal.SIGUSR1, before)
@@ -136,7 +139,7 @@ def test_a_signal_handler_can_run_statements_during_another_call(db: RemoteDatab
     assert found == [0]
 
     def finish() -> None:
-        db.sql("CREATE TABLE ended ()")
+        db.sql("CREATE TABLE IF NOT EXISTS ended ()")        # the signal may come again
         raise SystemExit
 
     with pytest.raises(SystemExit), signalled(db, finish):

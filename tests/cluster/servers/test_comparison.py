@@ -43,7 +43,7 @@ def spoil(db: Any, monkeypatch: pytest.MonkeyPatch, *nodes: Nearby) -> None:
             patch.setattr(log, "append", lambda data, after, append=log.append, number=number: append(
                 data.replace(b"right again", b"wrong %05d" % number), after))
         db.kv.put(b"key 0200", b"right again")
-        eventually(lambda: all(node.host.database.kv.get(b"key 0200").startswith(b"wrong") for node in nodes))
+        eventually(lambda: all(b"wrong" in (node.host.database.kv.get(b"key 0200") or b"") for node in nodes))
 
 
 def figures(node: Nearby) -> dict[tuple[str, str], float]:
