@@ -98,7 +98,7 @@ def acknowledged_in(said: bytes, threads: int, before: list[int]) -> list[int]:
 
 def check(directory: Path, options: dict[str, Any], how: str, acknowledged: list[int]) -> list[int]:
     """The steps found, which go beyond the acknowledged ones by one at most."""
-    steps = []
+    steps, key_count = [], 0
     with phantomdb.open(directory, **options) as db:
         for number, least in enumerate(acknowledged):
             values = [db.kv.get(b"%d-%d" % (number, i)) or b"0" for i in range(KEYS)]
@@ -109,7 +109,8 @@ def check(directory: Path, options: dict[str, Any], how: str, acknowledged: list
             assert found == sorted(found, reverse=True)
             assert all(value.count(b".") == step * 37 % 300 for value, step in zip(values, found, strict=True) if step)
             steps.append(found[-1] if how == "put" else found[0])
-        assert len(list(db.kv.scan())) == sum(1 for least in acknowledged for _ in range(KEYS) if least or steps[0])
+            key_count += sum(step > 0 for step in found)     # a thread may be killed before its first commit
+        assert len(list(db.kv.scan())) == key_count
     return steps
 
 

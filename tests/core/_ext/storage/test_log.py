@@ -539,11 +539,12 @@ def test_threads_share_syncs() -> None:
     disk = SlowSyncs(memory)
     log = open_log("/", fs=BridgedFileSystem(disk), segment_bytes=1 << 16)
     disk.syncs = 0
-    waits = 15
+    waits, appended = 15, threading.Barrier(8)
 
     def commit(thread: int) -> None:
         for i in range(waits):
             end = log.append(b"c" * 30, thread * 1000 + i)
+            appended.wait(120)                               # however late a thread starts, all have something to sync
             log.wait_durable(end)
             assert log.durable_lsn >= end
 
