@@ -23,9 +23,11 @@ INSERT = "INSERT INTO item (data) VALUES (?)"
 
 
 @pytest.fixture(autouse=True)
-def _short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(dialing, "QUIET_S", 0.05)
+def hurry(monkeypatch: pytest.MonkeyPatch) -> Callable[[], None]:
+    """Makes clients doubt a silent node soon. Until then they wait, or a slow start would lead them past the relay."""
+    monkeypatch.setattr(dialing, "QUIET_S", GUARD_S)
     monkeypatch.setattr(dialing, "SILENCE_MAX_S", 10 * GUARD_S)          # it is not time that decides
+    return lambda: monkeypatch.setattr(dialing, "QUIET_S", 0.05)
 
 
 @pytest.fixture
@@ -43,13 +45,15 @@ def transfer(nodes: list[Nearby]) -> None:
     eventually(has_moved)
 
 
-def test_waiting_calls_continue_at_the_next_leader(nodes: list[Nearby], relay: Relay) -> None:
+def test_waiting_calls_continue_at_the_next_leader(nodes: list[Nearby], relay: Relay, hurry: Callable[[], None]
+                                                   ) -> None:
     loop = asyncio.new_event_loop()
     with (phantomdb.connect(relay.url) as db, closing(dbapi.connect(relay.url, autocommit=True)) as connection,
           closing(loop), ThreadPoolExecutor(8) as threads):
         db.sql(SETUP)
         awaited = loop.run_until_complete(phantomdb.aio.connect(relay.url).__aenter__())
         changes, lost, large = db.changes(["item"]), db.transaction(), db.transaction()
+        hurry()
         relay.flows.clear()
         calls: list[Callable[[], Any]] = [
             lambda: connection.execute(INSERT, [b"a"]), lambda: loop.run_until_complete(awaited.sql(INSERT, [b"b"])),
@@ -65,7 +69,8 @@ def test_waiting_calls_continue_at_the_next_leader(nodes: list[Nearby], relay: R
         loop.run_until_complete(awaited.close())
 
 
-def test_a_leader_that_is_slow_keeps_its_clients(relay: Relay, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_leader_that_is_slow_keeps_its_clients(relay: Relay, monkeypatch: pytest.MonkeyPatch,
+                                                 hurry: Callable[[], None]) -> None:
     """The client knows it under two addresses, and the direct one answers."""
     answers: list[object] = []
     leader = dialing.Dialer._ask_others
@@ -78,6 +83,7 @@ def test_a_leader_that_is_slow_keeps_its_clients(relay: Relay, monkeypatch: pyte
     with phantomdb.connect(relay.url) as db, ThreadPoolExecutor(1) as threads:
         db.sql(SETUP)
         with db.transaction() as txn:
+            hurry()
             txn.sql("SELECT pg_sleep(0.3)")
             relay.flows.clear()
             call = threads.submit(txn.sql, INSERT, [b""])
@@ -90,9 +96,10 @@ def test_a_leader_that_is_slow_keeps_its_clients(relay: Relay, monkeypatch: pyte
         assert db.sql("SELECT count(*) FROM item").scalar() == 1
 
 
-def test_a_reader_leaves_a_follower_that_is_down(nodes: list[Nearby]) -> None:
+def test_a_reader_leaves_a_follower_that_is_down(nodes: list[Nearby], hurry: Callable[[], None]) -> None:
     with closing(Relay(int(nodes[2].address.rpartition(":")[2]))) as relay, \
             phantomdb.connect(f"{relay.url}?read=nearest") as db:
+        hurry()
         relay.flows.clear()
         nodes[2].close()
         assert db.sql("SELECT 1").scalar() == 1
@@ -106,10 +113,12 @@ def test_a_node_that_has_become_a_database_of_its_own_is_passed_over(nodes: list
             assert txn.sql("SELECT count(*) FROM item").scalar() == 0
 
 
-def test_a_lone_server_is_given_up_after_a_long_silence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_lone_server_is_given_up_after_a_long_silence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
+                                                        hurry: Callable[[], None]) -> None:
     with closing(Nearby(tmp_path)) as lone, closing(Relay(int(lone.address.rpartition(":")[2]))) as relay, \
             phantomdb.connect(relay.url) as db:
-        monkeypatch.setattr(dialing, "SILENCE_MAX_S", 0.1)
         with pytest.raises(TransactionLost), db.transaction() as txn:
+            monkeypatch.setattr(dialing, "SILENCE_MAX_S", 0.1)
+            hurry()
             relay.flows.clear()
             txn.sql("SELECT 1")

@@ -122,8 +122,10 @@ def test_synchronize_waits_for_readers_inside_even_with_nothing_deferred() -> No
         guard.synchronize()
         done.set()
 
-    thread = threading.Thread(target=wait)
+    thread, side = threading.Thread(target=wait), guard.parity
     thread.start()
+    while guard.parity == side and thread.is_alive():        # until the call has begun
+        time.sleep(0.001)
     assert not done.wait(0.05)
     later = guard.enter()            # came after the call: not waited for
     guard.leave(token)
