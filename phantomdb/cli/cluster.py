@@ -299,8 +299,21 @@ def _follow(url: str, left: Callable[[dict[str, Any]], int]) -> dict[str, Any]:
 @nodes.command()
 def remove(url: Url, node: Node) -> None:
     """Remove a node for good; drain it first if it holds groups. Its folder cannot rejoin; a new one can."""
-    before = _ask(url, "status")                             # the URL may name only that node
-    _ask(url, "remove", node)
+    from phantomdb.client.cluster import ask, nodes_at
+    from phantomdb.core.errors import InvalidArgument
+
+    def has_node(status: dict[str, Any]) -> bool:
+        return any(one["node"] == node for one in status["nodes"])
+
+    # A leader that removes itself may end before it has answered, and the URL may name only that node.
+    target = nodes_at(url)
+    before = ask(target, "status")
+    target.servers.learn((one["address"], None) for one in before["nodes"] if one["address"])
+    try:
+        ask(target, "remove", node)
+    except InvalidArgument:                                  # for a second attempt there is no such node
+        if not has_node(before) or has_node(ask(target, "status")):
+            raise
     typer.echo(f"node {node} does not belong to the cluster any more")
     if spread := before.get("spread"):
         _warn_after_removal(node, len(before["nodes"]) - 1, spread)

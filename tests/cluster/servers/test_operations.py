@@ -5,7 +5,7 @@ import asyncio
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +21,8 @@ from phantomdb.client.errors import Unauthorized
 from phantomdb.cluster.messages import TakeOver
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.roles import Role
+from phantomdb.protocol import questions
+from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.server import keys
 from phantomdb.server.cluster import condition, membership
 from phantomdb.server.cluster import member as members
@@ -158,6 +160,27 @@ def test_a_removal_that_cannot_end_is_refused_at_once(nodes: list[Nearby], monke
         ask(nodes_at(nodes[0].address), "remove", 2)
     ask(nodes_at(nodes[0].address), "remove", 3)
     assert eventually(lambda: len(status(nodes[0])["nodes"]) == 2)
+
+
+def test_removing_a_leader_succeeds_if_it_ends_before_it_answers(nodes: list[Nearby],
+                                                                 monkeypatch: pytest.MonkeyPatch) -> None:
+    ask_once, lost = questions.ask_once, []
+
+    def lose_the_answer(target: Any, what: str, *arguments: Any) -> Any:
+        if what != "remove" or lost:
+            return ask_once(target, what, *arguments)
+        with suppress(ConnectionLost):
+            ask_once(target, what, *arguments)
+        eventually(lambda: (found := status(nodes[1]))["leader"] in (2, 3) and len(found["nodes"]) == 2)
+        nodes[0].close()
+        lost.append(what)
+        raise ConnectionLost
+
+    monkeypatch.setattr(questions, "ask_once", lose_the_answer)
+    done = CliRunner().invoke(app, ["cluster", "remove", nodes[0].address, "1"], catch_exceptions=False)
+    assert lost and "node 1 does not belong to the cluster any more" in done.output
+    with pytest.raises(InvalidArgument, match="there is no node 1"):
+        CliRunner().invoke(app, ["cluster", "remove", nodes[1].address, "1"], catch_exceptions=False)
 
 
 def test_a_leader_without_room_lets_another_one_lead(nodes: list[Nearby], tmp_path: Path,
